@@ -8,12 +8,8 @@ issues:
   max-same-issues: 0
 linters:
   default: none
-  enable: [govet, staticcheck, errorlint, revive, unused, unconvert, godot, depguard, forbidigo]
+  enable: [govet, staticcheck, errorlint, revive, unused, unconvert, godot, depguard]
   settings:
-    forbidigo:
-      forbid:
-        - pattern: ^synctest\.Test$
-          msg: use testutil.Bubble, which is safe under the race detector
     staticcheck:
       # The defaults of the staticcheck command. QF checks are refactoring hints for editors, and
       # revive covers the naming and comment checks.

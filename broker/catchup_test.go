@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/stmt"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
@@ -27,7 +26,7 @@ func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.Wa
 // must still catch up to see table definitions, which can also change through the controller's HTTP
 // API.
 func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: laggingWatch{}, Logger: slog.New(slog.DiscardHandler)})
 		defer b.scatter.Close()
 		go b.view.Run(t.Context(), laggingWatch{})

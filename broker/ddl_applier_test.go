@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -35,7 +36,7 @@ func (noQuorum) Propose(ctx context.Context, _ *pb.Command) (*pb.ApplyResponse, 
 }
 
 func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
@@ -49,7 +50,7 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 }
 
 func TestUnansweredDDLHasUnknownOutcome(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		d := &ddlApplier{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
 		for check, want := range map[bool]string{false: sqlerr.TransactionUnknown, true: sqlerr.CannotConnectNow} {
 			_, err := d.ApplyDDL(t.Context(), &pb.ApplyDDLRequest{Check: check})

@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const segmentsPerTable = 2*segmentsPerRequest + 1
@@ -71,7 +70,7 @@ func (pagedServer) SystemTable(_ context.Context, table string, segments ...stri
 }
 
 func TestSystemTablesCountEachWantedSegmentOnce(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := replicatedCluster{}
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: c, Logger: slog.New(slog.DiscardHandler)})
 		defer b.scatter.Close()

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -17,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // leaseCluster stands in for the controllers and servers of a cluster with two brokers.
@@ -82,7 +82,7 @@ func startLeaseCluster(t *testing.T) (*leaseCluster, *Broker) {
 // A read that cannot confirm its state says so. One slow response affects no other read, and during an
 // outage reads do not wait. Writes never use a stale state.
 func TestUnreachableControllers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, b := startLeaseCluster(t)
 		f := func(mode stmt.CatchUpMode, wantStale bool, wantWait time.Duration) {
 			t.Helper()
@@ -113,7 +113,7 @@ func TestLease(t *testing.T) {
 	leader, none := &pb.ProgressResponse{HasLeader: true}, &pb.ProgressResponse{AppliedIndex: 6}
 	f := func(name string, wantReady bool, reports ...*pb.ProgressResponse) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c, b := startLeaseCluster(t)
 				check := func(after time.Duration, want bool) {
 					t.Helper()

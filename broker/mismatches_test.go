@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // oneServerCluster is the controller of a cluster in which one server holds a segment.
@@ -49,7 +48,7 @@ func (s failingServer) SystemTable(context.Context, string, ...string) (*column.
 }
 
 func TestIngestionMismatchesReportsFailedServers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := oneServerCluster{}
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: c, Logger: slog.New(slog.DiscardHandler)})
 		defer b.scatter.Close()

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // scriptedController is a fake controller that notifies the broker of a new table only after a
@@ -78,7 +77,7 @@ func (silentController) LatestIndex(ctx context.Context) (uint64, error) {
 
 // A caller's own deadline applies while another caller's request is in flight.
 func TestLatestIndexHonorsDeadline(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := newLatestIndexFetcher()
 		patient, cancel := context.WithCancel(t.Context())
 		go l.get(patient, silentController{})
@@ -97,7 +96,7 @@ func TestLatestIndexHonorsDeadline(t *testing.T) {
 // An unknown table name makes the broker catch up with the controller. If the table belongs to
 // another tenant, the error lists that tenant's brokers.
 func TestMissing(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: scriptedController{}, Logger: slog.New(slog.NewTextHandler(io.Discard, nil))})
 		defer b.scatter.Close()
 		ctx, cancel := context.WithCancel(t.Context())

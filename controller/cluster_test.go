@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -300,7 +301,7 @@ func testWatchOtherCluster(t *testing.T) {
 }
 
 func TestFollowerWithBacklogSendsClientsElsewhere(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		nodes := startThreeVoters(t, nil)
 		lead, behind := leader(t, nodes), follower(t, nodes)
 		service, request := &grpcService{c: behind.Controller}, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion}

@@ -11,11 +11,10 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestLargeCommandsTakeTurns(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		handle := admitCommands(semaphore.NewWeighted(admittedBytes),
 			func(_ any, _ context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
 				return nil, decode(nil)

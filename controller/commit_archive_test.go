@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -147,7 +148,7 @@ func commitRow(t *testing.T, n *testNode, tab *pb.Table, info *pb.CommitInfo) er
 
 func TestLargeCommitsAreArchivedEarly(t *testing.T) {
 	setMemory(t, 1<<20) // enough for 12 commits
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab := temporalTable(t, n)
@@ -165,7 +166,7 @@ func TestLargeCommitsAreArchivedEarly(t *testing.T) {
 
 func TestPermanentHistoryIsLimited(t *testing.T) {
 	setMemory(t, 4<<20)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab, text := temporalTable(t, n), strings.Repeat("x", 4000)
@@ -209,7 +210,7 @@ func TestPermanentHistoryIsLimited(t *testing.T) {
 
 func TestOwnerPaysForTheDefinitionsOfATable(t *testing.T) {
 	setMemory(t, 1<<20)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab := temporalTable(t, n)

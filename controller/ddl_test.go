@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -152,7 +153,7 @@ func setMemory(t *testing.T, bytes int64) {
 
 func TestCatalogOfAnOwnerIsLimited(t *testing.T) {
 	setMemory(t, 2<<20)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		create := func(owner string, number int) error {
@@ -192,7 +193,7 @@ func TestBatchThatWouldBlockTheLogIsRejected(t *testing.T) {
 	threadTime := resource.ThreadTime
 	t.Cleanup(func() { resource.ThreadTime = threadTime })
 	resource.ThreadTime = func() time.Duration { clock += step; return clock }
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		var creates, drops []*pb.Command
@@ -235,7 +236,7 @@ func createAsAnalyst(t *testing.T, n *testNode, name string, buckets int) error 
 
 func TestDefinitionsGivenByAnAdministratorLeaveRoomForOthers(t *testing.T) {
 	setMemory(t, 2<<20)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		for i := range 20 {
@@ -253,7 +254,7 @@ func TestDefinitionsGivenByAnAdministratorLeaveRoomForOthers(t *testing.T) {
 
 func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 21<<20) // enough for about 60 buckets
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("Server_a_1", 1))
 		register(t, n, &pb.Instance{Id: "minion", Role: pb.Role_ROLE_MINION})

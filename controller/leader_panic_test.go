@@ -5,16 +5,16 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // The clock panics whenever a certain function reads it.
 func TestLeaderSurvivesPanics(t *testing.T) {
 	for _, faulty := range []string{"(*Archive).Run(", "(*Accountant).Run(", "placement.(*Manager).Reconcile("} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			var panics, expiries atomic.Int64
 			n := startSingleNode(t, func(c *Config) {
 				c.Now = func() time.Time {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -18,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // expectRecordLimit checks that err reports the limit, and that a snapshot restores the sizes.
@@ -53,7 +53,7 @@ func ownedTable(t *testing.T, n *testNode, name, owner string) *pb.Table {
 
 func TestWriteBlocksOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 4<<20/3) // enough for 220 blocks
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
 		propose := func(cmd *pb.Command) error {
@@ -95,7 +95,7 @@ func TestWriteBlocksOfAnOwnerAreLimited(t *testing.T) {
 
 func TestSegmentsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 1500<<10) // enough for 39 segments and their blocks
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
 		propose := func(cmd *pb.Command) error {
@@ -206,7 +206,7 @@ func (d *deletingTable) deleteUntilRejected(least uint32) (err error) {
 
 func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 	setMemory(t, 2<<20) // enough for about 16 bitmaps
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
 		first, tab := newDeletingTable(t, n, "first", analyst), newDeletingTable(t, n, "t", analyst)
@@ -230,7 +230,7 @@ func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 
 func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
 	setMemory(t, 3<<19) // enough for about 48 bitmaps in one table
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		full, other := newDeletingTable(t, n, "t", ""), newDeletingTable(t, n, "other", "")
@@ -261,7 +261,7 @@ func TestDeleteBitmapsOfAnAdministratorsTableAreLimited(t *testing.T) {
 // Each further owner, and each table of an administrator, gets less, so that together they stay within one budget.
 func TestAllRecordsShareOneBudget(t *testing.T) {
 	setMemory(t, 3<<19)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		owners := []string{analyst, "", "alluvium_operator"}
@@ -284,7 +284,7 @@ func TestAllRecordsShareOneBudget(t *testing.T) {
 func TestDeletesInManyTablesStayWithinTheBudget(t *testing.T) {
 	setMemory(t, 3<<18)
 	for name, tablesPerCommit := range map[string]int{"one commit": 20, "one second": 1} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			n := startSingleNode(t, nil)
 			register(t, n, serverInstance("s1", 1))
 			var writes []*pb.TableWrites
@@ -310,7 +310,7 @@ func TestDeletesInManyTablesStayWithinTheBudget(t *testing.T) {
 
 func TestArchivedCommitsOfAnAuthorAreLimited(t *testing.T) {
 	setMemory(t, 64<<10) // enough for about 50 runs
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		n := startSingleNode(t, nil)
 		register(t, n, serverInstance("s1", 1))
 		tab := temporalTable(t, n)

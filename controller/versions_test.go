@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -26,7 +27,7 @@ func TestFeatureGate(t *testing.T) {
 		UsedBy: func(cmd *pb.Command) bool { return cmd.GetPutSetting().GetKey() == "teleport" },
 	}}
 	var snapshot bytes.Buffer
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(testutil.Timeout) }) // let goroutines that wait to retry exit
 		nodes := startThreeVoters(t, func(cfg *Config) { cfg.Version = "2.0" })
 		follower := nodes[slices.IndexFunc(nodes, func(n *testNode) bool { return !n.cluster.IsLeader() })]

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -57,7 +58,7 @@ func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
 
 // The consumer whose segment would free the memory may need the whole budget.
 func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		_, resume := startBacklog(t)
 		lease := resource.Decoding().NewLease()
 		if !lease.TryGrow(resource.Process().Decoding) {
@@ -69,7 +70,7 @@ func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
 }
 
 func TestSmallWriteIsVisibleDuringPause(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn, resume := startBacklog(t)
 		for _, statement := range []string{
 			"SET statement_timeout = '5s'", "CREATE TABLE u (n int)", "INSERT INTO u VALUES (1)", "TABLE u", "INSERT INTO u VALUES (2)", "TABLE u",
@@ -83,7 +84,7 @@ func TestSmallWriteIsVisibleDuringPause(t *testing.T) {
 }
 
 func TestQueryWaitsForSealedBacklog(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		conn, resume := startBacklog(t)
 		if _, err := conn.Exec(t.Context(), "SET statement_timeout = '20s'; ALTER TABLE t ADD c int"); err != nil {
 			t.Fatal(err)

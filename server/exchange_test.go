@@ -9,14 +9,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/exchange"
 )
 
 // A stream that breaks while its receiver applies backpressure must not look complete to that receiver.
 func TestBlockedExchangeReportsBrokenStream(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var hub exchange.Hub
 		stage, err := hub.Open(t.Context(), "stage", exchange.Config{Senders: []int{1}})
 		if err != nil {

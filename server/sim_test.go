@@ -10,6 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -42,7 +43,7 @@ func TestCompletionSimulated(t *testing.T) {
 		first, runs = *simSeed, 1
 	}
 	for seed := first; seed < first+uint64(runs); seed++ {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			defer func() {
 				if t.Failed() {
 					t.Logf("reproduce with -sim-seed %d", seed)

@@ -22,7 +22,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
@@ -129,7 +128,7 @@ func (f *fixture) stored(b *pb.WriteBlock) []byte {
 }
 
 func TestTablesShareOneObject(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		large := strings.Repeat("large", 100_000)
 		a, b, c := f.add(1, "first"), f.add(2, large), f.add(3, "third")
@@ -144,7 +143,7 @@ func TestTablesShareOneObject(t *testing.T) {
 }
 
 func TestIntervalLimitsUploads(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 200*time.Millisecond, nil)
 		var writers sync.WaitGroup
 		end := time.Now().Add(2 * time.Second)
@@ -166,7 +165,7 @@ func TestIntervalLimitsUploads(t *testing.T) {
 }
 
 func TestWritersThatAreReadyTogetherShareAnUpload(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 200*time.Millisecond, nil)
 		var writers sync.WaitGroup
 		for table := range uint32(5) {
@@ -183,7 +182,7 @@ func TestWritersThatAreReadyTogetherShareAnUpload(t *testing.T) {
 }
 
 func TestOutage(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		outage := errors.New("outage")
 		f.failure.Store(&outage)
@@ -221,7 +220,7 @@ func TestOutage(t *testing.T) {
 
 // An upload is retried for as long as its lease is renewed, and no longer.
 func TestUploadLapsesWithItsLease(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		outage := errors.New("outage")
 		f.failure.Store(&outage)
@@ -241,7 +240,7 @@ func TestUploadLapsesWithItsLease(t *testing.T) {
 
 // Writers that give up on a hanging store must not prolong the wait of the others.
 func TestHangingStore(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		f.hangs.Store(true)
 		var writers sync.WaitGroup
@@ -260,7 +259,7 @@ func TestHangingStore(t *testing.T) {
 }
 
 func TestReaderReportsAStall(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		first := f.add(1, "first")
 		f.await(first)
@@ -281,7 +280,7 @@ func TestReaderReportsAStall(t *testing.T) {
 }
 
 func TestNoUploadToAnotherStore(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		if err := f.store.Delete(t.Context(), "clusters/"+cluster); err != nil {
 			t.Fatal(err)
@@ -294,7 +293,7 @@ func TestNoUploadToAnotherStore(t *testing.T) {
 }
 
 func TestOnlyHeldObjectsAreRenewed(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		renewedDuringLease := func() []string {
 			time.Sleep(clusterstate.UploadLeaseTime)
@@ -321,7 +320,7 @@ func TestOnlyHeldObjectsAreRenewed(t *testing.T) {
 
 func TestReaderDetectsDamage(t *testing.T) {
 	for _, size := range []int{100, 1 << 20} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t, 0, nil)
 			rows := strings.Repeat("r", size)
 			b := f.add(1, rows)
@@ -358,7 +357,7 @@ func TestReaderDetectsDamage(t *testing.T) {
 }
 
 func TestEraseKeepsOtherBlocksInPlace(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)
 		erased, kept := f.add(1, "personal data"), f.add(2, "other rows")
 		f.await(erased, kept)
@@ -381,7 +380,7 @@ func TestEraseKeepsOtherBlocksInPlace(t *testing.T) {
 }
 
 func TestBlocksAreEncryptedWithTheirTableKeys(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		for i, name := range []string{"cluster", "a", "b"} {
 			if err := os.WriteFile(filepath.Join(dir, name), []byte(strings.Repeat(fmt.Sprint(i), 64)), 0o600); err != nil {

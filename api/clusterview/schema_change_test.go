@@ -2,10 +2,10 @@ package clusterview
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestWaitForNewSchemas(t *testing.T) {
@@ -26,7 +26,7 @@ func TestWaitForNewSchemas(t *testing.T) {
 		"segment stays":    {1, segment(pb.SegmentStatus_SEGMENT_CONSUMING), newSchemaTimeout},
 	} {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				v := New("broker", quiet())
 				apply := func(ev *pb.WatchEvent) {
 					if err := v.receive(&receiver{}, ev); err != nil {

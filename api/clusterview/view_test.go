@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -100,7 +99,7 @@ func follow(t *testing.T, prepare func(*View), watches ...[]*pb.WatchEvent) (*Vi
 }
 
 func TestViewResumesWhereItBroke(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, nil,
 			[]*pb.WatchEvent{snapshot(5, "c1", false, tableChange(1, "t", false))}, // an incomplete snapshot
 			[]*pb.WatchEvent{snapshot(6, "c1", false, segmentChange(1, "s0", 0, false)), snapshot(6, "c1", true, tableChange(1, "t", false))},
@@ -132,7 +131,7 @@ func TestViewKeepsEarlierDeletes(t *testing.T) {
 		}
 		return c
 	}
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		shared := deletes(2, 6)
 		v, s := follow(t, nil,
 			[]*pb.WatchEvent{snapshot(5, "c1", true, tableChange(1, "t", false), deletes(0, 4, 5)), step(7, shared, deletes(3, 7))},
@@ -174,7 +173,7 @@ func TestSnapshotSharesDeletes(t *testing.T) {
 }
 
 func TestViewNeverGoesBack(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, nil,
 			[]*pb.WatchEvent{snapshot(9, "c1", true, tableChange(1, "t", false))},
 			[]*pb.WatchEvent{snapshot(4, "c1", true)},
@@ -196,7 +195,7 @@ func TestViewNeverGoesBack(t *testing.T) {
 }
 
 func TestViewExpectsItsCluster(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, _ := follow(t, func(v *View) { v.Expect("c1") }, []*pb.WatchEvent{snapshot(3, "c2", true)})
 		if v.State().Synced {
 			t.Error("another cluster was followed")
@@ -209,7 +208,7 @@ func TestViewExpectsItsCluster(t *testing.T) {
 }
 
 func TestOnDeleted(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var told []string
 		v, _ := follow(t, func(v *View) { v.OnDeleted(func(s *pb.Segment) { told = append(told, s.Name) }) },
 			[]*pb.WatchEvent{
@@ -293,7 +292,7 @@ func TestTableAtOlderSchema(t *testing.T) {
 }
 
 func TestWaitFor(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v := New("i", quiet())
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -341,7 +340,7 @@ func TestTablesOfOtherBrokers(t *testing.T) {
 		tab := &pb.Table{Id: 1, Name: "t", Type: "REALTIME", ConfigJson: fmt.Appendf(nil, `{"tenants":{"broker":%q}}`, tenant)}
 		return &pb.Change{Hidden: true, Entity: &pb.Change_Table{Table: clusterstate.TableStub(tab)}}
 	}
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		v, s := follow(t, func(v *View) { v.WantServedTables(&pb.Instance{Id: "Broker_1"}) },
 			[]*pb.WatchEvent{snapshot(5, "c1", true, segmentChange(1, "s0", 0, false), tableChange(1, "t", false), tableChange(2, "u", false))},
 			// The table moves to other brokers. The watch then breaks after resending one of its

@@ -78,7 +78,7 @@ func TestReport(t *testing.T) {
 }
 
 func TestRun(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m, l := New(time.Now), &log{}
 		ctx, stop := context.WithCancel(t.Context())
 		go m.Run(ctx, l.propose, slog.New(slog.DiscardHandler))

@@ -10,7 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -30,7 +29,7 @@ func TestGeneratedRowsAreCharged(t *testing.T) {
 }
 
 func TestFewStatementsGenerateRowsAtOnce(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var running atomic.Int64
 		pool := resource.NewPool(1 << 30)
 		for range 2 * resource.Cores() {

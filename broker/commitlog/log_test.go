@@ -18,7 +18,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // fakeController serves archived commit records and counts the requests. Each archive is keyed by
@@ -87,7 +86,7 @@ type userContext struct {
 func (c userContext) Account() *resource.Account { return c.memory }
 
 func TestUsersTakeTurnsToLoadArchives(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		log, controller := newLog(t)
 		controller.latency = time.Second
 		log.Cache.SetCapacity(1) // keeps only the latest archive

@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -348,7 +349,7 @@ func TestListAndCancel(t *testing.T) {
 
 // TestClientHangsUp checks that a statement is canceled when its HTTP request ends.
 func TestClientHangsUp(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := newHandler(t, testengine.New(t), nil)
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
 		defer cancel()

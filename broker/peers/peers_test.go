@@ -5,13 +5,13 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -63,7 +63,7 @@ func TestHedgesAreBounded(t *testing.T) {
 // Concurrent callers share a ping. An unresponsive server recovers automatically, and one that has
 // left the cluster is removed.
 func TestProbes(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var pings atomic.Int32
 		var pingErr atomic.Pointer[error]
 		pingErr.Store(new(errors.New("no route")))

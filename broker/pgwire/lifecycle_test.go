@@ -181,7 +181,7 @@ func TestLoginSettings(t *testing.T) {
 }
 
 func TestIdleTransactionEnds(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
 		play(t, fe, "Q SET idle_in_transaction_session_timeout = 50")
 		time.Sleep(100 * time.Millisecond) // the timeout does not apply outside a transaction
@@ -197,7 +197,7 @@ func TestIdleTransactionEnds(t *testing.T) {
 
 func TestIdleTimeoutWithinRequest(t *testing.T) {
 	f := func(want time.Duration, request ...pgproto3.FrontendMessage) {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			fe := dialPipe(t, newServer(t, func(c *Config) { c.Engine = testengine.NewWritable(t, session.Config{}) })).PgConn().Frontend()
 			const setup = "Q SET idle_in_transaction_session_timeout = '1s'; SET statement_timeout = '5s'; CREATE TEMP TABLE c (n int)"
 			if got := play(t, fe, setup); !strings.Contains(got, "CREATE TABLE") {
@@ -228,7 +228,7 @@ func TestIdleTimeoutWithinRequest(t *testing.T) {
 // TestDrainOfABusyConnection checks that a drain waits for a running statement, and cancels one
 // that outlasts its deadline.
 func TestDrainOfABusyConnection(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := func(sql string, want ...string) {
 			t.Helper()
 			s := newServer(t, nil)
@@ -265,7 +265,7 @@ func TestDrainOfABusyConnection(t *testing.T) {
 }
 
 func TestDrainWaitsForOpenTransactions(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, nil)
 		committing, abandoned := dialPipe(t, s).PgConn(), dialPipe(t, s).PgConn()
 		exec := func(conn *pgconn.PgConn, sql string) {
@@ -317,7 +317,7 @@ func (nopListener) Close() error { return nil }
 // TestCancelWhileWaitingForServers cancels a blocked statement. The connection must stay usable,
 // and a late cancel request or another session's key must have no effect.
 func TestCancelWhileWaitingForServers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := newServer(t, nil)
 		conn, other := dialPipe(t, s), dialPipe(t, s)
 		ctx := context.Background()

@@ -9,11 +9,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the expected answers of testdata anew")
@@ -248,7 +247,7 @@ func showError(m *pgproto3.ErrorResponse) string {
 
 // The statement timeout applies to each Execute, not to the time for which a portal is suspended.
 func TestTimeoutExcludesPortalSuspension(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
 		play(t, fe, "Q BEGIN\nQ SET statement_timeout = 150")
 		first := play(t, fe, "P - - SELECT n FROM numbers\nB - -\nE - 1\nS")

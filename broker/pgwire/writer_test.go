@@ -7,17 +7,17 @@ import (
 	"net"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgproto3/v2"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestClientThatDoesNotRead checks that the write timeout restarts with each write.
 func TestClientThatDoesNotRead(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		server, client := net.Pipe()
 		defer client.Close()
 		w := &deadlineWriter{conn: server, limit: time.Minute}

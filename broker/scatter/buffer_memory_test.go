@@ -3,12 +3,12 @@ package scatter
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -18,7 +18,7 @@ func TestBufferedResponsesAreCharged(t *testing.T) {
 	const batches, batchBytes = 10, 64 << 10
 	// The number of batches that are buffered when the first one is delivered. A statement spares half of its limit.
 	for limit, want := range map[int64]int64{0: batches - 1, 8 * batchBytes: 3, 1: 0} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, "a")
 			g.place("s1", "a")
 			g.servers["a"].execute = func(_ context.Context, _ *plan.Fragment, emit func(*column.Batch) error) (st stats.Leaf, err error) {

@@ -3,11 +3,11 @@ package scatter
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -52,7 +52,7 @@ func TestFilterBuildRows(t *testing.T) {
 // join build rows sent to that server. They must not be used if the server scans rows that they do
 // not describe, such as unsealed or uncommitted rows, or for NOT IN.
 func TestSpansOfKeys(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.seal("s1", "a", 10, 20)
 		st := g.sc.view.State()

@@ -6,12 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -44,7 +44,7 @@ func TestBuildSideFailover(t *testing.T) {
 	f := func(name string, gets, gives execute, ping func(context.Context) error) {
 		for _, replicas := range [][]string{{"a", "b"}, {"a"}} {
 			t.Run(name+" of "+strings.Join(replicas, ""), func(t *testing.T) {
-				testutil.Bubble(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					g := newRig(t, "a", "b")
 					g.place("s1", replicas...)
 					g.place("s2", replicas...)

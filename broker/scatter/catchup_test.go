@@ -3,17 +3,17 @@ package scatter
 import (
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // If the broker fails to catch up with the controllers, the statement must fail under every
 // execution strategy. The transaction's next statement retries the catch-up.
 func TestFailedCatchUp(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		behind := errors.New("nobody answers")

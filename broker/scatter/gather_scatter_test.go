@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -22,7 +22,7 @@ import (
 // Each row of a Scatter arrives once, even if a server fails while it passes a part on.
 func TestScatterWithoutAServer(t *testing.T) {
 	for _, mode := range []plan.ExchangeMode{plan.Local, plan.Shuffle, plan.Single} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, all := twoReplicas(t)
 			g.exchangers()
 			healthy, failures := g.servers["a"].execute, 0

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exchange"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -84,7 +84,7 @@ func (g *rig) gather(ctx context.Context, o leaf.Options, change ...func(*plan.R
 }
 
 func TestGather(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		hubs := g.exchangers()
 		got, st, err := g.gather(t.Context(), leaf.Options{})
@@ -100,7 +100,7 @@ func TestGather(t *testing.T) {
 }
 
 func TestGatherWaitsForFragmentSlots(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		release, _ := g.sc.fragmentSlots.Acquire(t.Context(), "", maxFragmentsPerUser-2) // the plan has three fragments
@@ -118,7 +118,7 @@ func TestGatherWaitsForFragmentSlots(t *testing.T) {
 
 // The client of a cursor may run another statement before it reads further rows.
 func TestGatherHoldsNoSlotsWhileItEmits(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.exchangers()
 		g.sc.fragmentSlots.PerKey = 1
@@ -139,7 +139,7 @@ func TestGatherHoldsNoSlotsWhileItEmits(t *testing.T) {
 // A replica that scans nothing runs stages if the exchange is large enough. A server of other tables never does.
 func TestGatherAddsIdleServers(t *testing.T) {
 	for receivers, want := range map[int]int{0: 1, 2: 2, 4: 3} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, "a", "b", "c", "other")
 			g.place("s", "a", "b", "c")
 			g.exchangers()
@@ -168,7 +168,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 	f := func(name string, stage, node execute, ping func(context.Context) error) {
 		for _, replicas := range [][]string{{"a", "b"}, {"a"}} {
 			t.Run(name+" of "+strings.Join(replicas, ""), func(t *testing.T) {
-				testutil.Bubble(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					g := newRig(t, "a", "b")
 					g.place("s1", replicas...)
 					g.place("s2", replicas...)
@@ -207,7 +207,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 func TestGatherAvoidsAllFailedServers(t *testing.T) {
 	names := []string{"a", "b", "c"}
 	for _, healthy := range names {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, names...)
 			for _, segment := range []string{"s1", "s2", "s3", "s4"} {
 				g.place(segment, names...)
@@ -231,7 +231,7 @@ func TestGatherAvoidsAllFailedServers(t *testing.T) {
 // When a server fails, other servers report broken connections to it. The client must get the
 // failed server's own error, which is the root cause.
 func TestGatherReportsRootCause(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -268,7 +268,7 @@ func TestGatherReportsRootCause(t *testing.T) {
 // TestGatherWithEmptyStage covers a stage that has no input and therefore finishes immediately,
 // while its receiver is slow to start.
 func TestGatherWithEmptyStage(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.seal("s1", "a", 1, 10)
 		g.seal("s2", "b", 1, 10)

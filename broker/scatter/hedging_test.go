@@ -9,13 +9,13 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -63,7 +63,7 @@ func (g *rig) must(want string) leaf.Stats {
 // A frozen server delays running queries by less than a second. Later queries avoid it until it
 // responds to pings.
 func TestFrozenServer(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.servers["a"].execute = frozen
 		g.servers["a"].setPing(frozenPing)
@@ -101,7 +101,7 @@ func TestFrozenServer(t *testing.T) {
 
 // Hedging bounds tail latency, and the budget bounds the extra load.
 func TestSlowPartsAreHedged(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.servers["a"].execute, g.servers["b"].execute = taking(time.Millisecond), taking(time.Millisecond)
 		for range 100 {
@@ -138,7 +138,7 @@ func TestSlowPartsAreHedged(t *testing.T) {
 
 // A server that is slower than the others is avoided after a few queries, and retried later.
 func TestSlowServerIsAvoided(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
 		g.servers["a"].execute, g.servers["b"].execute = taking(2*time.Millisecond), taking(2*time.Millisecond)
 		for range 50 {
@@ -191,7 +191,7 @@ func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 	}
 	for name, fault := range faults {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newRig(t, "a", "b", "c")
 				var names []string
 				for i := range 9 {
@@ -216,7 +216,7 @@ func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 // Under random failures and hangs, a query returns either the exact result or an error.
 func TestCompleteOrError(t *testing.T) {
 	for seed := range uint64(30) {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, all := twoReplicas(t)
 			rnd := rand.New(rand.NewPCG(seed, 1))
 			var mu sync.Mutex
@@ -267,7 +267,7 @@ func TestCompleteOrError(t *testing.T) {
 
 // EXPLAIN ANALYZE names the replicas and why one was queried.
 func TestTraceNamesReplicas(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g, _ := twoReplicas(t)
 		g.servers["a"].execute = frozen
 		g.servers["a"].setPing(frozenPing)

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -79,7 +78,7 @@ func (hr *hybridRig) ask(ctx context.Context, r leaf.Runner) (string, error) {
 }
 
 func TestHybridLeavesShareBoundary(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hr := newHybridRig(t)
 		f := func(r leaf.Runner, segments string, asked ...string) {
 			t.Helper()
@@ -115,7 +114,7 @@ func TestHybridLeavesShareBoundary(t *testing.T) {
 func TestBoundaryMovesUnderAQuery(t *testing.T) {
 	f := func(name, want string, meanwhile ...*pb.Change) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				hr := newHybridRig(t)
 				hr.change(boundaryAt(50), segmentOf(1, "r2", "a"))
 				synctest.Wait()
@@ -147,7 +146,7 @@ func TestBoundaryMovesUnderAQuery(t *testing.T) {
 }
 
 func TestHalfThatFailsEndsTheOther(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		hr := newHybridRig(t)
 		hr.change(boundaryAt(50))
 		synctest.Wait()

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
@@ -75,7 +74,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 		Aggregate: true, GroupBy: []plan.Expr{key}, Limit: -1}
 	f := func(name string, place func(g *rig), want ...string) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				place(g)
 				var mu sync.Mutex
@@ -138,7 +137,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 // If a server runs out of memory, the leaf starts over with partial aggregation. The groups that the other
 // server has finalized are not returned twice.
 func TestOutOfMemoryFallsBackToPartialAggregation(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.seal("s1", "a", 1, 50_000)
 		g.seal("s2", "b", 50_001, 90_000)

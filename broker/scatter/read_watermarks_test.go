@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -16,7 +16,7 @@ import (
 // another replica, and must drop if the stream loses rows. A sole replica is tracked too, because
 // it can lose its disk.
 func TestReadWatermarks(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		asked := ""
 		has := func(rows uint64) func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {

@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -27,7 +26,7 @@ func refusing(context.Context, *plan.Fragment, func(*column.Batch) error) (stats
 
 // Failover is immediate, and later queries avoid the dead replica until it recovers.
 func TestImmediateFailover(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		for _, s := range []string{"s1", "s2", "s3", "s4", "s5"} {
 			g.place(s, "a", "b")
@@ -64,7 +63,7 @@ func TestImmediateFailover(t *testing.T) {
 
 // A partial result omits only segments without a live replica.
 func TestPartialAnswersUseOtherReplicas(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "a", "b")
@@ -79,7 +78,7 @@ func TestPartialAnswersUseOtherReplicas(t *testing.T) {
 
 // If all replicas are down, they are retried until retryTimeout.
 func TestAllReplicasDown(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		g.servers["a"].execute, g.servers["b"].execute = refusing, refusing
@@ -102,7 +101,7 @@ func TestAllReplicasDown(t *testing.T) {
 
 // A busy replica can use up retryTimeout before it fails once. It must still be retried.
 func TestSlowFailureIsRetried(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		var calls atomic.Int32
@@ -122,7 +121,7 @@ func TestSlowFailureIsRetried(t *testing.T) {
 
 // An error from the consumer of the rows does not affect the server's health.
 func TestReceiverErrorsArePassedOn(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		gone := errors.New("client is gone")
@@ -140,7 +139,7 @@ func TestReceiverErrorsArePassedOn(t *testing.T) {
 // A server may hit the statement timeout just before the broker does. The error must still name the
 // slow server.
 func TestServerReachesTheDeadlineFirst(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "slow")
 		g.place("s1", "a")
 		g.place("s2", "slow")
@@ -162,7 +161,7 @@ func TestServerReachesTheDeadlineFirst(t *testing.T) {
 // planned with. The broker must then use another replica, or retry the server if it is the only
 // one.
 func TestFencedServersAreRetried(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		g.place("s2", "a")
@@ -189,7 +188,7 @@ func TestFencedServersAreRetried(t *testing.T) {
 // A scan that has returned rows cannot be routed again. If its server fails just after a seal, it must
 // wait until another replica serves the sealed segment together with its successor.
 func TestFailoverWaitsForSuccessor(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
 		publish := func(name string, sequence uint64, status pb.SegmentStatus, serving ...string) {
 			seg := &pb.Segment{TableId: 1, Name: name, Partition: 1, Sequence: sequence, Status: status, Rows: 1, Replicas: serving}

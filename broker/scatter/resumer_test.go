@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
@@ -16,7 +17,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -96,7 +96,7 @@ func TestFingerprintsTellEqualValuesApart(t *testing.T) {
 func TestLargeResultSurvivesFailure(t *testing.T) {
 	f := func(name string, aggregate bool, rows, width int) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Partition{Partition: &pb.Partition{TableId: 1}}}}}
 				g.place("s1", "a", "b")

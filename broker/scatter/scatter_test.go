@@ -24,7 +24,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -181,7 +180,7 @@ func (g *rig) run(ctx context.Context, o leaf.Options) (string, leaf.Stats, erro
 }
 
 func TestAllPartsAreGathered(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -209,7 +208,7 @@ func (l lacks) MissingSegments() []string { return l }
 // A failed request is retried on the server to which its segments have moved. Requests to other
 // servers are not repeated.
 func TestMovedSegmentIsFollowed(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -228,7 +227,7 @@ func TestMovedSegmentIsFollowed(t *testing.T) {
 }
 
 func TestRestartingServerIsWaitedFor(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -249,7 +248,7 @@ func TestRestartingServerIsWaitedFor(t *testing.T) {
 func TestOutageIsNamed(t *testing.T) {
 	f := func(name string, fault error, code, want string) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				g.place("s1", "a")
 				g.place("s2", "b")
@@ -278,7 +277,7 @@ func TestOutageIsNamed(t *testing.T) {
 func TestTruncatedResponses(t *testing.T) {
 	f := func(name string, bytes int, want string, ok bool) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				g := newRig(t, "a", "b")
 				g.place("s1", "a", "b")
 				var broken atomic.Int32
@@ -306,7 +305,7 @@ func TestTruncatedResponses(t *testing.T) {
 }
 
 func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "nobody")
 		go func() {
@@ -326,7 +325,7 @@ func TestUnplacedSegmentIsWaitedFor(t *testing.T) {
 
 // A leaf is rerouted if its segments are deleted while it runs.
 func TestDeletedSegmentCausesReroute(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		g.place("s2", "a")
@@ -346,7 +345,7 @@ func TestDeletedSegmentCausesReroute(t *testing.T) {
 }
 
 func TestTimeoutNamesTheSlowServer(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "slow")
 		g.place("s1", "a")
 		g.place("s2", "slow")
@@ -371,7 +370,7 @@ func TestTimeoutNamesTheSlowServer(t *testing.T) {
 
 // The first error ends the work of all servers.
 func TestErrorAndCancelReachAllServers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -400,7 +399,7 @@ func TestErrorAndCancelReachAllServers(t *testing.T) {
 }
 
 func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a")
 		g.place("s2", "b")
@@ -417,7 +416,7 @@ func TestPartialAnswersNameWhatIsMissing(t *testing.T) {
 }
 
 func TestUnknownTable(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t)
 		node := &plan.Leaf{Table: &schema.Table{ID: 9, Name: "nine"}}
 		err := g.sc.NewRunner(leaf.Options{}).RunLeaf(&fn.Context{Context: t.Context()}, node, nil)
@@ -429,7 +428,7 @@ func TestUnknownTable(t *testing.T) {
 
 // If a server rejects a fragment, another replica runs it. Without one, the error names the release.
 func TestRejectedFragmentFailsOver(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "old", "new")
 		old := &remote{inst: &pb.Instance{Id: "old", Build: "0.1"}}
 		g.servers["old"].execute = func(context.Context, *plan.Fragment, func(*column.Batch) error) (stats.Leaf, error) {
@@ -460,7 +459,7 @@ func TestSplitOfConsumingSegmentIsFollowed(t *testing.T) {
 	const consuming, ended = pb.SegmentStatus_SEGMENT_CONSUMING, pb.SegmentStatus_SEGMENT_ENDED
 	// The split replaces the routed segment, its successor, or a segment after a gap.
 	for at, want := range []string{"head next other tail", "head next other routed tail", ""} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g, at := newRig(t, "a", "b"), uint64(at)
 			send := func(changes ...*pb.Change) { g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: changes} }
 			send(change("routed", 0, consuming, ""))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -12,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -21,7 +21,7 @@ import (
 // Queries leave a replica that falls behind, without asking it first. Among lagging replicas they use
 // the one that is ahead.
 func TestLaggingReplicaIsLeft(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
 		g.place("s1", "a", "b")
 		go g.sc.MonitorProgress(t.Context())
@@ -49,7 +49,7 @@ func TestLaggingReplicaIsLeft(t *testing.T) {
 func TestStaleResults(t *testing.T) {
 	f := func(stream, state, limit time.Duration, wantWarning, wantError string) {
 		t.Helper()
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			g := newRig(t, "a")
 			g.place("s1", "a")
 			g.servers["a"].execute = func(_ context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
@@ -80,7 +80,7 @@ func TestStaleResults(t *testing.T) {
 
 // A table is as stale as its least current partition, whichever server has last fed that partition.
 func TestFeederStaleness(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		def := &schema.Table{Config: &schema.TableConfig{Stream: &schema.StreamConfig{Writable: true}, Upsert: &schema.UpsertConfig{}}}
 		st := &clusterview.State{Tables: map[uint32]*clusterview.Table{1: {Def: def}}, Instances: map[string]*pb.Instance{"a": {}, "b": {}}}
 		var m progressMonitor

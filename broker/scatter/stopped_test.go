@@ -7,12 +7,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/leaf"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Every result reports a stopped partition until consumption resumes.
 func TestStoppedPartitionIsNamed(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a")
 		g.place("s1", "a")
 		f := func(stop *pb.PartitionStop, want string) {

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/leaf"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
@@ -20,7 +19,7 @@ import (
 // TestBucketsMoveDuringQuery replaces the segments of two buckets and moves them to different servers,
 // after a third bucket has returned its rows.
 func TestBucketsMoveDuringQuery(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b", "c", "d")
 		apply := func(changes ...*pb.Change) {
 			g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: changes}

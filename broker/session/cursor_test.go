@@ -3,6 +3,7 @@ package session_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
@@ -10,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -218,7 +218,7 @@ func TestSQLPrepare(t *testing.T) {
 }
 
 func TestTimeoutCoversSpooledRows(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := openSession(t, spillEngine(t), session.Options{})
 		mustAsk(t, s, "DECLARE c CURSOR WITH HOLD FOR SELECT generate_series(1, 100000)")
 		mustAsk(t, s, "SET statement_timeout = '1s'")

@@ -3,6 +3,7 @@ package session_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -10,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestReplacedDefinitionIsChargedOnce(t *testing.T) {
@@ -23,7 +23,7 @@ func TestReplacedDefinitionIsChargedOnce(t *testing.T) {
 		{"BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1", "COMMIT"},
 	} {
 		t.Run(c.keep, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				f := newLedgerFixture(t)
 				first, second, third := f.open(), f.open(), f.open()
 				for _, s := range []*session.Session{first, second, third} {
@@ -44,7 +44,7 @@ func TestReplacedDefinitionIsChargedOnce(t *testing.T) {
 }
 
 func TestUnnamedStatementKeepsItsDefinition(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		f := newLedgerFixture(t)
 		s := f.open()
 		if err := s.Store(ctx, "", prepareText(t, s, "SELECT c0 FROM wide").Parsed, nil); err != nil {

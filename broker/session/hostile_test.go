@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
@@ -239,7 +240,7 @@ func TestChainOfMinusParsesInLinearTime(t *testing.T) {
 	}
 }
 
-func TestNotifyDoesNotWaitForMemory(t *testing.T) { testutil.Bubble(t, testNotifyDoesNotWaitForMemory) }
+func TestNotifyDoesNotWaitForMemory(t *testing.T) { synctest.Test(t, testNotifyDoesNotWaitForMemory) }
 
 func testNotifyDoesNotWaitForMemory(t *testing.T) {
 	e := testengine.New(t).Engine(session.Config{Memory: resource.NewPool(16 << 20)})

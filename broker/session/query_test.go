@@ -272,7 +272,7 @@ func TestTimeoutInterruptsComputation(t *testing.T) {
 
 // TestLimits runs on a virtual clock, so only statements that wait can time out.
 func TestLimits(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{MaxStatementTime: 300 * time.Millisecond})
 		f := func(set, sql, code, text string) {
 			t.Helper()
@@ -417,7 +417,7 @@ func TestPartialResults(t *testing.T) {
 }
 
 func TestRunningAndCancel(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{Remote: "here", Params: map[string]string{"application_name": "test"}})
 		errs := make(chan error)
@@ -472,7 +472,7 @@ func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 
 // TestCallerCancellation cancels the caller's context, as a disconnecting HTTP client does.
 func TestCallerCancellation(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e := testengine.New(t).Engine(session.Config{})
 		s := openSession(t, e, session.Options{})
 		stmts, err := s.Parse("SELECT * FROM stuck")

@@ -5,10 +5,10 @@ import (
 	"errors"
 	"strconv"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 type uploadedWriter struct{ Writer }
@@ -16,7 +16,7 @@ type uploadedWriter struct{ Writer }
 func (uploadedWriter) AwaitBlocks(context.Context, []*pb.WriteBlock) error { return nil }
 
 func TestLargeCommitsTakeTurns(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		txnOf := func(user string) *Txn {
 			tx := &Txn{}
 			tx.User, tx.Writer = user, uploadedWriter{}

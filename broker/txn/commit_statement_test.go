@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -20,7 +19,7 @@ func TestCancellationDuringCommit(t *testing.T) {
 		{sqlerr.New(sqlerr.TransactionUnknown, "no answer"), false},
 		{sqlerr.New(sqlerr.SerializationFailure, "conflict"), true},
 	} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer plan.AllowInterrupts(ctx)()
 			poll := func() (err error) {

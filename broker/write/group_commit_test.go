@@ -12,12 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // While the first group hangs, later inserts still commit and are still batched.
 func TestGroupCommitBypassesStalledGroup(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		var sizes []int
 		stuck := make(chan struct{})
@@ -64,7 +63,7 @@ func TestGroupCommitBypassesStalledGroup(t *testing.T) {
 // Even if commits are slow, a client must not spend long queuing behind other clients' commits,
 // because several groups may be in flight at once.
 func TestGroupCommitWithSlowCommits(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const commit = 20 * time.Millisecond
 		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, run: func(g *group) {
 			time.Sleep(commit)
@@ -92,7 +91,7 @@ func TestGroupCommitWithSlowCommits(t *testing.T) {
 
 // A table whose staging hangs delays neither the other tables of its group nor later groups.
 func TestGroupLeavesSlowPartBehind(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &groupCommitter{wg: &sync.WaitGroup{}}
 		slow, g := &part{}, &group{parts: []*part{{}, {}}}
 		g.parts = append(g.parts, slow)
@@ -116,7 +115,7 @@ func TestGroupLeavesSlowPartBehind(t *testing.T) {
 
 // Rows that were numbered before a restart of their sequence must not fail the other inserts of their part.
 func TestStaleClaimFailsOnlyItsInsert(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const restart = 10
 		committed := make(chan int64, 10)
 		c := &groupCommitter{ctx: context.Background(), wg: &sync.WaitGroup{}, inFlight: targetInFlight, run: func(g *group) {

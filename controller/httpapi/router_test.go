@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
@@ -53,7 +52,7 @@ func TestStalledUpload(t *testing.T) {
 
 // A user's reads take turns, and those that the client abandons while they wait never start.
 func TestReadsOfOneUserTakeTurns(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		srv := &Server{}
 		srv.Mount(nil)
 		var started atomic.Int64

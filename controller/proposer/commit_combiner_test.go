@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func streamCommit(token string) *pb.CommitWrites {
@@ -18,7 +18,7 @@ func streamCommit(token string) *pb.CommitWrites {
 }
 
 func TestCommitCombiner(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const interval = 200 * time.Millisecond
 		log := make(chan string, 10)
 		c := commitCombiner{tables: map[uint32]*feederSet{}, apply: func(cmd *pb.Command) (*pb.ApplyResponse, error) {
@@ -78,7 +78,7 @@ func TestCommitsThatAreNotCombined(t *testing.T) {
 }
 
 func TestCombinerPanicFailsEveryCaller(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := commitCombiner{tables: map[uint32]*feederSet{}, apply: func(cmd *pb.Command) (*pb.ApplyResponse, error) {
 			if cmd.GetCommitWrites().Info.Token == "b c" {
 				panic("injected")

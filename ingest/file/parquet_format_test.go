@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
@@ -225,7 +226,7 @@ func TestParquetFooterIsBounded(t *testing.T) {
 }
 
 func TestParquetFooterWaitsForMemory(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const size = 64 << 20
 		pool := resource.NewDecodePool(size)
 		all, overdraft := pool.NewLease(), pool.NewLease()

@@ -169,7 +169,7 @@ func newWaitingMemory(budget *fetchBudget, large limitedDecompressor) *fetchMemo
 
 // A client's first response can arrive before Open has returned.
 func TestNewClientTakesNoLeaseBeforeItsReaderWaits(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		m := newFetchMemory(newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes), false)
 		defer m.close()
 		m.beginResponse(1 << 20)
@@ -213,7 +213,7 @@ func TestQuietPartitionsDoNotSlowABusyOne(t *testing.T) {
 
 // Without turns, every partition with a backlog would hold a parsed batch while it waits for the CPU.
 func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
 		// parse returns a client whose reader has received a batch, and how long it has waited.
 		parse := func(records int) (*fetchMemory, time.Duration) {
@@ -238,7 +238,7 @@ func TestOrdinaryBatchesTakeTurnsThatExpire(t *testing.T) {
 
 // The readers of a table close together, so one can pass its turn to another that has just stopped waiting.
 func TestClosedClientsKeepNoTurn(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b, large := newFetchBudget(0), newLimitedDecompressor(minDecompressedBytes)
 		for round := range 100 {
 			holder, waiter := newWaitingMemory(b, large), newWaitingMemory(b, large)

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -20,13 +21,12 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // inBubble runs f against the fake with synctest's virtual time.
 func inBubble(t *testing.T, shards int, f func(fx *fixture)) {
 	t.Helper()
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fx := &fixture{t: t, ctx: t.Context(), fake: kinesisfake.New(), stream: "events", events: &recorder{}, clock: &clock{now: time.Now()}}
 		fx.hub = NewHub()
 		fx.hub.transport = fx.fake

@@ -2,9 +2,8 @@ package lru
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestEvictsLeastRecentlyUsed(t *testing.T) {
@@ -46,7 +45,7 @@ func TestLimitsBytes(t *testing.T) {
 }
 
 func TestDoesNotReturnIdleEntries(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := New[int, bool](10, 100)
 		c.Put(1, true, 1)
 		c.Put(2, true, 1)

@@ -9,14 +9,13 @@ import (
 	"net/http"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A hung store times out; a slow one does not.
 func TestStallTimeout(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const limit = time.Second
 		serve := func(conn net.Conn) {
 			defer conn.Close()

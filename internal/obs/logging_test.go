@@ -7,12 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestHangingLogDropsRecords(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r, w := io.Pipe()
 		log, began := newLogger(w, "text"), time.Now()
 		for range 4 {
@@ -37,7 +35,7 @@ func TestHangingLogDropsRecords(t *testing.T) {
 }
 
 func TestLogLimitsEachUser(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		log := newLogger(&out, "text")
 		for range 2 {

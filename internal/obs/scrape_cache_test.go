@@ -7,8 +7,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // stalledClient does not read its response until release is closed.
@@ -23,7 +21,7 @@ func (c stalledClient) Write(b []byte) (int, error) {
 }
 
 func TestSlowScrapersShareResponses(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gathered, release := 0, make(chan struct{})
 		cache := newScrapeCache(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			gathered++

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestRules(t *testing.T) {
@@ -77,7 +76,7 @@ func TestRules(t *testing.T) {
 // TestAdmissionQueue checks that a full lane queues and then rejects statements without blocking
 // other statements.
 func TestAdmissionQueue(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		aq, lane := NewAdmissionQueue(), &Rule{Name: "scans", Slots: 1, Queue: 1}
 		ctx := context.Background()
 		leave, err := aq.Enter(ctx, "u", lane)
@@ -141,7 +140,7 @@ func TestOneUserCannotHoldAllSlots(t *testing.T) {
 }
 
 func TestWaitingStatementGetsItsUsersSpareSlot(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		aq := NewAdmissionQueue()
 		const statements = 3 * fewStatements
 		var done sync.WaitGroup
@@ -171,7 +170,7 @@ func TestWaitingStatementGetsItsUsersSpareSlot(t *testing.T) {
 }
 
 func TestCustomerDelaysOnlyItself(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		aq := NewAdmissionQueue()
 		enter := func(user string, wait time.Duration) func() {
 			t.Helper()

@@ -10,12 +10,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestCachesFollowTheRoomInTheHeap(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		pool := NewPool(1 << 20)
 		var capacity atomic.Int64
 		capacity.Store(160)

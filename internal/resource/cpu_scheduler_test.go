@@ -4,9 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // compute simulates work in morsels of one millisecond.
@@ -56,7 +55,7 @@ func used(all []*CPUUsage) (sum time.Duration) {
 func TestSchedulerPrefersShortQueries(t *testing.T) {
 	f := func(work, longest time.Duration) {
 		t.Helper()
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			scheduler := NewCPUScheduler(1)
 			_, stop := scans(4, scheduler)
 			defer stop()
@@ -74,7 +73,7 @@ func TestSchedulerPrefersShortQueries(t *testing.T) {
 
 // TestSchedulerPreventsStarvation checks that long queries progress under a stream of shorter ones.
 func TestSchedulerPreventsStarvation(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(1)
 		long, stop := scans(3, scheduler)
 		defer stop()
@@ -92,7 +91,7 @@ func TestSchedulerPreventsStarvation(t *testing.T) {
 
 // TestSchedulerUsesAllSlots checks that canceled and blocked workers hold no slots.
 func TestSchedulerUsesAllSlots(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(2)
 		gone := make(chan struct{})
 		close(gone)
@@ -124,7 +123,7 @@ func TestSchedulerUsesAllSlots(t *testing.T) {
 
 // Workers that are stuck in a morsel lose their slots, and do not add slots when they come back.
 func TestSchedulerRevokesTheSlotsOfStuckWorkers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(2)
 		var stuck sync.WaitGroup
 		for range 2 {
@@ -157,7 +156,7 @@ func TestSchedulerRevokesTheSlotsOfStuckWorkers(t *testing.T) {
 // TestBacklogsAndQueriesShareTheCores checks that lagging stream consumers and queries each get
 // about half of the CPU, and that the table that has used less CPU is preferred.
 func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(2)
 		queries, stop := scans(4, scheduler)
 		defer stop()
@@ -187,7 +186,7 @@ func TestBacklogsAndQueriesShareTheCores(t *testing.T) {
 func TestTenantsShareTheCores(t *testing.T) {
 	f := func(backlog bool, morsel, work, longest time.Duration) {
 		t.Helper()
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			scheduler, done := NewCPUScheduler(1), make(chan struct{})
 			var flood sync.WaitGroup
 			defer flood.Wait()
@@ -212,7 +211,7 @@ func TestTenantsShareTheCores(t *testing.T) {
 }
 
 func TestFloodOfShortQueriesYieldsToAnotherUser(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(2)
 		var queries atomic.Int64
 		var flood sync.WaitGroup
@@ -249,7 +248,7 @@ func TestRecentUsageForgetsIdleUsers(t *testing.T) {
 
 // Short queries can work for longer than all slots together, so consumers could never catch up with that time.
 func TestShortQueriesDoNotLetBacklogsStarveLongOnes(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler, done := NewCPUScheduler(2), make(chan struct{})
 		var others sync.WaitGroup
 		defer others.Wait()

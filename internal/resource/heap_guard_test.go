@@ -5,9 +5,8 @@ import (
 	"log/slog"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
@@ -65,7 +64,7 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 
 // A canceled statement that does not end shields other users only for evictionGrace.
 func TestHeapGuardMovesOnFromOverdueStatements(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		defer overLimitNow.Store(false)
 		pool := NewPool(1 << 20)
 		var canceled []string

@@ -6,12 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestKeyedSlots(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var slots KeyedSlots
 		for range Cores() {
 			go slots.Run(t.Context(), "ann", func() { time.Sleep(time.Minute) })
@@ -37,7 +35,7 @@ func TestKeyedSlots(t *testing.T) {
 }
 
 func TestAcquireSeveralSlots(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		slots := KeyedSlots{PerKey: 10}
 		acquire := func(n int, want error) func() {
 			t.Helper()

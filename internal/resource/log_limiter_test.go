@@ -3,13 +3,12 @@ package resource
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestLogLimiter(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var l LogLimiter
 		f := func(ctx context.Context, user string, bytes int, want time.Duration) {
 			t.Helper()

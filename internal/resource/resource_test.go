@@ -8,10 +8,10 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMachineBytes(t *testing.T) {
@@ -92,7 +92,7 @@ func TestHoldTakesMemoryFromStatements(t *testing.T) {
 // TestPoolCancelsLargestStatement checks that an exhausted pool cancels the statement that uses the most
 // memory.
 func TestPoolCancelsLargestStatement(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
 		var large *Account
 		var cause error
@@ -127,7 +127,7 @@ func TestPoolCancelsLargestStatement(t *testing.T) {
 // TestPoolDoesNotWaitForEver checks that a reservation times out if the canceled statement never
 // releases its memory.
 func TestPoolDoesNotWaitForEver(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
 		large := p.Open(context.Background(), 0, func(error) {})
 		if err := large.Reserve(900); err != nil {
@@ -149,7 +149,7 @@ func TestPoolDoesNotWaitForEver(t *testing.T) {
 }
 
 func TestStuckStatementDoesNotShieldItsUser(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(1000)
 		var idle *Account
 		idle = p.OpenFor(context.Background(), "eve", 0, func(error) { idle.Close() })

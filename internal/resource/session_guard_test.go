@@ -7,9 +7,8 @@ import (
 	"runtime/debug"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // guardedPool is a pool of 500 MiB in a simulated heap with a limit of 1000 MiB. Ended sessions connect again at once.
@@ -68,7 +67,7 @@ func (p *guardedPool) work(user string, live uint64) {
 }
 
 func TestSessionGuardActsIfTheHeapKeepsGrowing(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "one", "many", "many", "")
 		p.collect(0, 940)
 		p.collect(growthGrace/2, 1000) // a peak of running statements
@@ -85,7 +84,7 @@ func TestSessionGuardActsIfTheHeapKeepsGrowing(t *testing.T) {
 }
 
 func TestSessionGuardFindsWhoCloggedTheHeap(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "leaking", "busy", "busy", "busy")
 		for range 3 {
 			p.work("leaking", 700)
@@ -103,7 +102,7 @@ func TestSessionGuardFindsWhoCloggedTheHeap(t *testing.T) {
 }
 
 func TestSessionGuardLearnsFromAWrongGuess(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "leaking", "busy", "busy")
 		p.work("busy", 800)
 		p.refuse(cloggedGrace, 800, "busy")
@@ -120,7 +119,7 @@ func TestSessionGuardLearnsFromAWrongGuess(t *testing.T) {
 }
 
 func TestSessionGuardBacksOffIfNoSessionHoldsTheMemory(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "one", "many", "many")
 		p.collect(0, 800)
 		for doublings := range maxGraceDoublings + 3 {
@@ -134,7 +133,7 @@ func TestSessionGuardBacksOffIfNoSessionHoldsTheMemory(t *testing.T) {
 
 // Charges can be larger than the memory behind them, so they can hide uncharged memory.
 func TestSessionGuardIsNotResetByBriefCharges(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "leaking")
 		p.collect(0, 850)
 		for range 2 {
@@ -148,7 +147,7 @@ func TestSessionGuardIsNotResetByBriefCharges(t *testing.T) {
 }
 
 func TestSessionGuardForgetsAClogWhileChargesFillTheHeap(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "busy")
 		for range 10 {
 			release := p.guard.pool.Hold(nil, 300<<20)
@@ -160,7 +159,7 @@ func TestSessionGuardForgetsAClogWhileChargesFillTheHeap(t *testing.T) {
 }
 
 func TestSessionGuardTakesTurnsWhileChargesFillTheHeap(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := newGuardedPool(t, "one", "many", "many")
 		defer p.guard.pool.Hold(nil, 300<<20)()
 		p.collect(0, 940)
@@ -173,7 +172,7 @@ func TestSessionGuardTakesTurnsWhileChargesFillTheHeap(t *testing.T) {
 func TestWaitingReservationDoesNotHideALeak(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	defer overLimitNow.Store(false)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		guard := heapGuard{pool: NewPool(256 << 20), log: slog.New(slog.DiscardHandler)}
 		leaked := make([]byte, 460<<20)
 		slow := guard.pool.OpenFor(context.Background(), "slow", 0, func(error) {})
@@ -193,7 +192,7 @@ func TestWaitingReservationDoesNotHideALeak(t *testing.T) {
 func TestStatementsRecoverFromALeakingSession(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	defer overLimitNow.Store(false)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		guard := heapGuard{pool: NewPool(256 << 20), log: slog.New(slog.DiscardHandler)}
 		guard.check(collect())
 		leaked := make([]byte, 460<<20)

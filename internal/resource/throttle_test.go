@@ -5,12 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestOverloadDelaysTheUserWhoCausesIt(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const limit, flood = 32, 100
 		var qs userQueues
 		var busy, passed atomic.Int64

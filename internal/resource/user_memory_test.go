@@ -4,8 +4,6 @@ import (
 	"context"
 	"testing"
 	"testing/synctest"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestLightUserOverdrawsBesideAForcedHold(t *testing.T) {
@@ -66,7 +64,7 @@ func TestTrackedBuffersDoNotDelayLightUsers(t *testing.T) {
 }
 
 func TestStatementsLeaveRoomForWaitingSessions(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		p := NewPool(100_000)
 		open := func(user string) *Account { return p.OpenFor(t.Context(), user, 0, func(error) {}) }
 		largest := open("guest")

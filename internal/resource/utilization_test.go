@@ -2,9 +2,8 @@ package resource
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestUsage checks the averages under full load and as they decay.
@@ -38,7 +37,7 @@ func TestUsage(t *testing.T) {
 }
 
 func TestSchedulerReportsWaitTime(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := NewCPUScheduler(1)
 		done := make(chan struct{})
 		slot := scheduler.acquire(done, priority{}, nil)

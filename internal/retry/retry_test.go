@@ -9,7 +9,7 @@ import (
 )
 
 func TestSleep(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { //nolint:forbidigo // testutil imports this package.
+	synctest.Test(t, func(t *testing.T) {
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()

@@ -3,8 +3,8 @@ package testutil
 import (
 	"fmt"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -19,7 +19,7 @@ func (r *failureRecorder) Fatalf(format string, args ...any) {
 }
 
 func TestEventuallyReturnsOnSuccess(t *testing.T) {
-	Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		calls := 0
 		Eventually(t, func() error {
 			if calls++; calls < 3 {
@@ -34,7 +34,7 @@ func TestEventuallyReturnsOnSuccess(t *testing.T) {
 }
 
 func TestEventuallyReportsLastState(t *testing.T) {
-	Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		recorder, start, calls := &failureRecorder{TB: t}, time.Now(), 0
 		Eventually(recorder, func() error {
 			calls++
@@ -46,22 +46,5 @@ func TestEventuallyReportsLastState(t *testing.T) {
 		if waited := time.Since(start); waited < Timeout || waited > Timeout+maxPollInterval {
 			t.Errorf("waited %v, want %v", waited, Timeout)
 		}
-	})
-}
-
-// With synctest.Test in place of Bubble, this test crashes the race detector's runtime.
-func TestBubbleFiresDueTimersConcurrently(t *testing.T) {
-	Bubble(t, func(*testing.T) {
-		var wg sync.WaitGroup
-		for range 4 {
-			wg.Go(func() {
-				for range 5000 {
-					fired := make(chan struct{})
-					time.AfterFunc(0, func() { close(fired) })
-					<-fired
-				}
-			})
-		}
-		wg.Wait()
 	})
 }

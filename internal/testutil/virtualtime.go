@@ -2,6 +2,7 @@ package testutil
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -16,7 +17,7 @@ func VirtualTime(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	t.Parallel()
 	realNow := time.Now()
-	Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		// Advance the virtual clock to the real time. It starts in the year 2000, which would put
 		// the modification times of real files in the future.
 		time.Sleep(time.Until(realNow))

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 )
 
@@ -21,7 +21,7 @@ func workFor(d time.Duration) func(context.Context) error {
 }
 
 func TestExhaustedBudgetRefills(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var b timebudget.Budgets
 		f := func(version string, allowance, work time.Duration, want error) {
 			t.Helper()
@@ -40,7 +40,7 @@ func TestExhaustedBudgetRefills(t *testing.T) {
 }
 
 func TestConcurrentWorkSharesTheBudget(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const period = 10 * time.Hour
 		var b timebudget.Budgets
 		var busy atomic.Int64

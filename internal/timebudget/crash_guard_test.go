@@ -4,9 +4,9 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/internal/vfs/vfstest"
@@ -46,7 +46,7 @@ func crash(t *testing.T, fs *vfs.MemFS, key timebudget.Key, n int) *vfs.MemFS {
 }
 
 func TestRepeatedCrashesSuspendWork(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := crash(t, vfs.NewMem(), fatal, 2)
 		for _, least := range []time.Duration{30 * time.Second, 2 * time.Minute, 8 * time.Minute} {
 			fs = crash(t, fs, fatal, 1)
@@ -66,7 +66,7 @@ func TestRepeatedCrashesSuspendWork(t *testing.T) {
 }
 
 func TestProbationClearsCrashesAndEndsWrites(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := crash(t, vfs.NewMem(), innocent, 2)
 		counter := vfstest.NewErrorFS(fs, 1<<60)
 		g := openGuard(counter)
@@ -92,7 +92,7 @@ func (h hangingFS) Create(string) (vfs.File, error) {
 }
 
 func TestBadDiskDoesNotStopWork(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		fs := hangingFS{vfs.NewMem(), make(chan struct{})}
 		g, start := openGuard(fs), time.Now()
 		for i := range 100 {
@@ -107,7 +107,7 @@ func TestBadDiskDoesNotStopWork(t *testing.T) {
 }
 
 func TestBudgetsReportCrashes(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		b := timebudget.Budgets{Crashes: openGuard(crash(t, vfs.NewMem(), fatal, 3))}
 		if err := b.Check(fatal); !errors.Is(err, timebudget.ErrCrashed) {
 			t.Errorf("got %v, want ErrCrashed", err)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -153,7 +154,7 @@ func TestColdReads(t *testing.T) {
 			t.Fatalf("%s: %d rows, %v", what, len(want), err)
 		}
 		for _, workers := range []int{-1, 3} {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				far, e := newRemoteStore(t, 256<<20, local...), New(Config{Workers: workers})
 				e.helpers.Inline = 0
 				far.before = func(context.Context) error { time.Sleep(time.Second); return nil }

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -28,7 +27,7 @@ func TestUsersPlanFewFiltersAtOnce(t *testing.T) {
 	for range segments {
 		segs = append(segs, testseg.New("s", 1000, testseg.Col{ID: 1, Vec: values, Dict: true}))
 	}
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, memory := New(Config{Workers: -1, CacheBytes: -1}), resource.NewPool(1<<30)
 		var planning atomic.Int64
 		// run evaluates a condition for the dictionary of each segment, which takes the given time.

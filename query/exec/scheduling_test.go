@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -17,7 +16,7 @@ import (
 // TestLongLeavesYieldCPU occupies the only CPU slot. A long-running leaf must wait for the slot
 // unless canceled, and must release it while emitting.
 func TestLongLeavesYieldCPU(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		scheduler := resource.NewCPUScheduler(1)
 		scheduler.GracePeriod = 0
 		e := New(Config{Workers: 1, Scheduler: scheduler, NoResults: true})

@@ -14,7 +14,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -63,7 +62,7 @@ func waiting(t *testing.T, e *Engine, n int) {
 }
 
 func TestEqualLeavesAreComputedOnce(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const clients = 8
 		for _, cached := range []string{"on", "off"} {
 			e, seg, leaf := sharedTable(t)
@@ -95,7 +94,7 @@ func TestEqualLeavesAreComputedOnce(t *testing.T) {
 // TestSharedLeafOutlivesItsStatement runs identical concurrent queries that share one execution. It
 // cancels the executing query and one waiting query. The others must still succeed.
 func TestSharedLeafOutlivesItsStatement(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		opt := Options{Settings: map[string]string{"result_cache": "off"}}
 		ask := func(ctx context.Context) <-chan error {
@@ -141,7 +140,7 @@ func TestSharedLeafOutlivesItsStatement(t *testing.T) {
 
 // A user can delay their own leaf at will, here by holding their planning slots.
 func TestLeafDoesNotWaitLongForAnotherUser(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		close(seg.gate)
 		memory := resource.NewPool(1 << 30)
@@ -168,7 +167,7 @@ func TestLeafDoesNotWaitLongForAnotherUser(t *testing.T) {
 
 // Only the execution that has chosen the codes knows their dictionary.
 func TestCodesAreNotShared(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const clients = 3
 		e, seg, leaf := sharedTable(t)
 		e.forceMerges = true
@@ -192,7 +191,7 @@ func TestCodesAreNotShared(t *testing.T) {
 // TestLargeResultsAreNotShared checks that each caller gets the complete result if it is too large
 // to buffer.
 func TestLargeResultsAreNotShared(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		e.flights.bytes = 1
 		var wg sync.WaitGroup
@@ -217,7 +216,7 @@ func TestLargeResultsAreNotShared(t *testing.T) {
 // TestUncachedLeafIsNotSharedWithCached checks that result_cache = off cannot receive cached data
 // through singleflight.
 func TestUncachedLeafIsNotSharedWithCached(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		e, seg, leaf := sharedTable(t)
 		var wg sync.WaitGroup
 		for _, cached := range []string{"on", "off"} {

@@ -29,7 +29,7 @@ func TestStatementPaysForParsingADefinition(t *testing.T) {
 }
 
 func TestUnchargedParsesTakeTurns(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		large := longArray(10_000)
 		first, second := admitText(large), admitText(large)
 		defer second()

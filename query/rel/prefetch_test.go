@@ -5,12 +5,12 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -81,7 +81,7 @@ func TestBuildSidesRunConcurrently(t *testing.T) {
 
 // TestCloseStopsPrefetchers closes a plan whose inputs are blocked indefinitely.
 func TestCloseStopsPrefetchers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ctx := testContext()
 		inner, stop := context.WithCancel(context.Background())
 		ctx.Context = inner

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -137,7 +136,7 @@ func (c *controllers) count(part string) int {
 
 func recording(t *testing.T, test func(t *testing.T, r *Recorder, c *controllers)) {
 	Unpack(nil, Pack([]byte("x"))) // create the zstd channels outside the synctest bubble
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c, p := &controllers{}, policy(SettingEvents, "all")
 		r := NewRecorder(Config{Instance: "b", Policy: func() *Policy { return p }, Propose: c.propose, Logger: slog.New(slog.DiscardHandler)})
 		r.Start()

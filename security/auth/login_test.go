@@ -16,8 +16,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // fakeUsers implements Accounts and Directory, and may change while sessions are watched.
@@ -225,7 +223,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 	// time (0 means that it must not end).
 	f := func(name string, open func(*gateFixture) *Login, then func(*gateFixture), within time.Duration) {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				gf := newGateFixture(t)
 				ctx, end := context.WithCancelCause(t.Context())
 				defer end(nil)
@@ -263,7 +261,7 @@ func TestOpenSessionsEnd(t *testing.T) {
 }
 
 func TestLDAPOutage(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gf := newGateFixture(t)
 		passed := gf.gate.DelegationHeader(gf.login("eve", "listed"))
 		gf.change(func() { gf.away = true })
@@ -347,7 +345,7 @@ func TestEveryAttemptIsObservedOnce(t *testing.T) {
 }
 
 func TestLDAPGuessesAreThrottled(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		gf, start := newGateFixture(t), time.Now()
 		for i := range 200 {
 			gf.gate.password(t.Context(), Client{Addr: "10.0.0.1:1"}, "eve", fmt.Sprint(i))

@@ -8,8 +8,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func isClosed(c net.Conn) bool {
@@ -19,7 +17,7 @@ func isClosed(c net.Conn) bool {
 }
 
 func TestPreAuthLimiterEvictsOldest(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		l := NewPreAuthLimiter(2)
 		var ends []net.Conn
 		var seats []*Slot

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // attempt logs in once and returns how long it had to wait.
@@ -26,7 +24,7 @@ func attempt(t *testing.T, th *Throttle, user, addr string, right bool) time.Dur
 }
 
 func TestThrottleSlowsGuessing(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		start := time.Now()
 		for range 1000 {
@@ -49,7 +47,7 @@ func TestThrottleSlowsGuessing(t *testing.T) {
 }
 
 func TestThrottleSlowsSpraying(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		start := time.Now()
 		for i := range 10_000 {
@@ -65,7 +63,7 @@ func TestThrottleSlowsSpraying(t *testing.T) {
 }
 
 func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		attempt(t, th, "app", "10.0.0.1:5", false)
 		start := time.Now()
@@ -80,7 +78,7 @@ func TestThrottleIgnoresCorrectPasswords(t *testing.T) {
 
 // A returning user is not throttled by attackers that share the same proxy.
 func TestThrottleExemptsReturningUsers(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		attempt(t, th, "grafana", "10.0.0.1:5", true)
 		for range 10 { // enough wrong guesses to push the delay past maxThrottleWait
@@ -105,7 +103,7 @@ func TestThrottleExemptsReturningUsers(t *testing.T) {
 
 // Concurrent attempts queue, and are rejected once the queue is too long.
 func TestThrottleQueues(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		for range 21 {
 			attempt(t, th, "admin", "10.0.0.1:5", false)
@@ -136,7 +134,7 @@ func TestThrottleQueues(t *testing.T) {
 
 // Unauthenticated clients cannot exhaust memory with long names.
 func TestThrottleStoresNoNames(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		th := NewThrottle(nil)
 		before := heap()
 		for i := range 100 {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -45,7 +45,7 @@ func buildWithTree(t *testing.T, cfg Config) Result {
 }
 
 func TestSlowStarTreesAreOmitted(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		want, budgets := buildWithTree(t, Config{OmitStarTrees: true}), &timebudget.Budgets{}
 		for _, limit := range []time.Duration{11 * time.Second, 0} { // the second build does not try
 			start := time.Now()

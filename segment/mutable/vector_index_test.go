@@ -7,13 +7,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/hnsw/hnswtest"
 )
 
 func TestVectorIndexFollowsQueries(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, err := New(Config{Name: "t", Table: &schema.Table{
 			Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "v", Type: schema.Float32.AsList()}}},
 			Config: &schema.TableConfig{Indexing: schema.IndexingConfig{

@@ -180,7 +180,7 @@ func TestBatchThatInheritsALongValueIsSplit(t *testing.T) {
 }
 
 func TestMergingTableTakesNoBlockSlot(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &Service{blockSlots: make(chan struct{}, 1), mergeSlots: make(chan struct{})}
 		c := &Consumer{svc: s}
 		c.merger, c.seg = &upsert.Merger{}, &pb.Segment{Partition: clusterstate.WritePartitions(0, 1)[0].Id}

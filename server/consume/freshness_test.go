@@ -4,12 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
 
@@ -20,7 +20,7 @@ func (unreachableController) Watch(context.Context, *pb.WatchRequest, func(*pb.W
 }
 
 func TestExpectsWritesWhileWatchMoves(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		view := clusterview.New("a", slog.New(slog.DiscardHandler))
 		go view.Run(t.Context(), unreachableController{})
 		s := &Service{env: &instance.Env{Config: instance.Config{View: view}}}

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/streams"
 )
 
@@ -30,7 +30,7 @@ func (blockedSource) Open(context.Context, uint32, ingest.Position) (ingest.Read
 }
 
 func TestReplayFetchTimesOut(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := &replayer{appender{next: "17", seg: &pb.Segment{EndOffsetText: "20"}}}
 		connect := func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) {
 			return blockedSource{}, nil

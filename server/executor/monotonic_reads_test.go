@@ -4,10 +4,10 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/server/instance/instancetest"
@@ -36,7 +36,7 @@ func TestAcquireBelowWatermark(t *testing.T) {
 		{"replica lags", false, 0, 0},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				env, set := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
 				live := instancetest.Consuming(t, env, set, "s", 0)
 				instancetest.Append(t, live, make([]int64, 150)...)

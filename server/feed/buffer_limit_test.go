@@ -5,13 +5,13 @@ import (
 	"math"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -80,7 +80,7 @@ func newLargeBatchSink(t *testing.T, src *largeBatchSource) *blockSink {
 }
 
 func TestWaitingReaderGivesUpItsBatch(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		src := &largeBatchSource{}
 		r := newLargeBatchSink(t, src)
 		r.f.addWaiting(resource.Process().Feeding)

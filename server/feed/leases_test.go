@@ -6,16 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Every stream partition must have a lease holder, even if some feeders cannot reach each other.
 // Once the network heals, the leases must be exclusive and evenly distributed.
 func TestLeasesWithDisagreeingViews(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		r := rand.New(rand.NewPCG(5, 6))
 		for trial := range uint32(100) {
 			partitions, feeders := make([]uint32, 1+r.IntN(12)), make([]*leaseTable, 2+r.IntN(4))

@@ -10,12 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/metrics"
 )
 
 func TestTaskBackoff(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		ts := newTaskSet()
 		if !ts.Begin("a") || ts.Begin("a") || !ts.Busy("a") {
 			t.Fatal("two tasks of one segment")
@@ -55,7 +54,7 @@ func TestTaskBackoff(t *testing.T) {
 }
 
 func TestManyTasksShareFewGoroutines(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		env := NewEnv(t.Context(), Config{}, metrics.New(nil))
 		var started atomic.Int64
 		proceed := make(chan struct{})

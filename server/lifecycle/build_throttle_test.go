@@ -2,9 +2,8 @@ package lifecycle
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestBuildThrottle(t *testing.T) {
@@ -19,7 +18,7 @@ func TestBuildThrottle(t *testing.T) {
 		{"some at first", 2 * ms, 80 * ms, 260 * ms},
 		{"long pieces", time.Second, time.Hour, 110 * time.Second},
 	} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			bt := buildThrottle{shouldYield: func() bool { return time.Since(start) < c.queries }, since: start}
 			for range 100 {

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/security/access"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -58,7 +57,7 @@ func takes(d time.Duration) func(context.Context, build.StarTreeCompiler) error 
 func TestOwnersTakeTurnsToSeal(t *testing.T) {
 	const tables = 300 // more than a task queue has workers
 	for busyOwners, wantWait := range map[int]time.Duration{1: 0, 2: maxSealTime} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			owners := []string{"other"}
 			for i := range tables {
 				owners = append(owners, fmt.Sprint("busy", i%busyOwners))
@@ -76,7 +75,7 @@ func TestOwnersTakeTurnsToSeal(t *testing.T) {
 }
 
 func TestSlowStarTreesLeaveTheLaneOfSeals(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, segs := newServiceWithTables(t, "", "")
 		slowTrees := func(ctx context.Context, trees build.StarTreeCompiler) error {
 			_, release := trees.ForBuild(ctx)
@@ -101,7 +100,7 @@ func TestSlowStarTreesLeaveTheLaneOfSeals(t *testing.T) {
 }
 
 func TestSecondLongSealMakesWay(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, segs := newServiceWithTables(t, "a", "b", "c")
 		first := queueSeal(s, segs[0], takes(time.Hour))
 		time.Sleep(time.Second)
@@ -127,7 +126,7 @@ func TestSecondLongSealMakesWay(t *testing.T) {
 }
 
 func TestOneOwnerCannotHoldUpBackgroundBuilds(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, _ := newServiceWithTables(t)
 		lanes := []*lane{s.slowBuilds, s.reindexes}
 		for _, l := range lanes {
@@ -144,7 +143,7 @@ func TestOneOwnerCannotHoldUpBackgroundBuilds(t *testing.T) {
 }
 
 func TestLongReindexesMakeWay(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, segs := newServiceWithTables(t, "a", "b", "c")
 		reindex := func(seg *pb.Segment, d time.Duration) {
 			for errors.Is(s.runBuild(t.Context(), s.reindexes, s.env.View.State().Tables[seg.TableId], seg, takes(d)), errBuildInterrupted) {
@@ -165,7 +164,7 @@ func TestLongReindexesMakeWay(t *testing.T) {
 }
 
 func TestSealThatPausesOthersDefersIndexes(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s, segs := newServiceWithTables(t, "heavy", "other")
 		seg, table := segs[0], s.env.View.State().Tables[instancetest.TableID]
 		live := instancetest.Consuming(t, s.env, s.segments, seg.Name, 0)

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/remotebuild"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
@@ -80,7 +79,7 @@ func TestJobsEndSegmentsAtTheirMemoryShare(t *testing.T) {
 func TestJobsWaitForSlots(t *testing.T) {
 	inputs := mustFind(t, ssbFile(t, 1000))
 	for name, slots := range map[string]int{"": maxUnnamedJobs, "named": 1} {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			r, running, done := NewJobRunner(nil), make(chan bool, 10), make(chan error, 10)
 			start := func() context.CancelFunc {
 				ctx, cancel := context.WithCancel(t.Context())

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -12,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // electingController rejects requests for work until it has elected a leader.
@@ -31,7 +31,7 @@ func (c *electingController) LeaseSubtasks(context.Context, *pb.LeaseSubtasksReq
 }
 
 func TestReadySoonAfterLeaderElection(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const election = 20 * time.Millisecond
 		controller := &electingController{electedAt: time.Now().Add(election)}
 		m, err := New(Config{

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -19,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/keyring"
 	"github.com/alluviumdb/alluvium/segment"
@@ -115,7 +115,7 @@ func TestMergeableInputs(t *testing.T) {
 
 func TestMergeWaitsForStatements(t *testing.T) {
 	f := func(statementBytes int64, runTime, wantWait time.Duration, wantCanceled bool) {
-		testutil.Bubble(t, func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
 			pool, canceled := resource.NewPool(1000), false
 			var statement *resource.Account
 			statement = pool.Open(context.Background(), 0, func(error) {

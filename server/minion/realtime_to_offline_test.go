@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sync/semaphore"
 
@@ -19,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -49,7 +49,7 @@ func (s uploadChecker) Put(ctx context.Context, key string, r io.ReadSeeker, siz
 }
 
 // Rounding times must not lower MaxTime, or the hybrid time boundary would double-count rows.
-func TestRoundingPreservesMaxTime(t *testing.T) { testutil.Bubble(t, testRoundingPreservesMaxTime) }
+func TestRoundingPreservesMaxTime(t *testing.T) { synctest.Test(t, testRoundingPreservesMaxTime) }
 
 func testRoundingPreservesMaxTime(t *testing.T) {
 	store, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})

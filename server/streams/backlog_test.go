@@ -8,13 +8,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/resource"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Eight partitions with a backlog share two CPU slots, and a caught-up partition does not wait for
 // them.
 func TestBacklogsShareCPUSlots(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		s := &Stream{table: &Table{BacklogCPU: resource.CPUUsage{Scheduler: resource.NewCPUScheduler(2), Backlog: true}}}
 		start := time.Now()
 		batch := func() error {

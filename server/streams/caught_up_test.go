@@ -4,11 +4,11 @@ import (
 	"context"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/metrics"
 	"github.com/alluviumdb/alluvium/server/servertest"
@@ -60,7 +60,7 @@ func (*caughtUpSink) Interrupted() bool                                     { re
 
 // The sequencer of change events passes a partition that is caught up, so a slow fetch must not look like an idle one.
 func TestSlowFetchDoesNotCatchUp(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		src := &scriptedSource{Source: servertest.NewStream(1), batches: make(chan *ingest.RawBatch)}
 		table := streams.NewTable(t.Context(), &instance.Env{Metrics: metrics.New(nil)}, &schema.Table{Name: "t"}, streams.Config{})
 		stream := table.NewStream("stream", func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) { return src, nil })

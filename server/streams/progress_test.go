@@ -3,10 +3,10 @@ package streams
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // The lag of an unresponsive stream is reported as unknown.
@@ -40,7 +40,7 @@ func TestSilentStreamHasUnknownLag(t *testing.T) {
 
 // Backpressure and rate limits must not look like an unresponsive stream.
 func TestWaitingReaderIsNotSilent(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var p Progress
 		for waiting, want := range map[bool]time.Duration{true: 0, false: time.Minute} {
 			p.SetWaiting(waiting)

@@ -7,20 +7,20 @@ import (
 	"io"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
 
 func TestReader(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stream := servertest.NewStream(1)
 		stream.Add(0, "a", "b")
 		start, err := stream.ParseOffset("0")
@@ -71,7 +71,7 @@ func TestReader(t *testing.T) {
 }
 
 func TestSwitchTimer(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		var timer streams.SwitchTimer
 		f := func(after time.Duration, stream string, want bool) {
 			t.Helper()
@@ -135,7 +135,7 @@ func (r sharingReader) Close() error {
 
 // A partition that waits for others must not keep the memory that they need for their next records.
 func TestLongWaitReleasesSharedMemory(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		src := sharingSource{servertest.NewStream(1), new(atomic.Bool), new(atomic.Bool)}
 		table := streams.NewTable(t.Context(), nil, nil, streams.Config{})
 		r := table.NewStream("stream", func(context.Context, *schema.Table, ingest.RetryFunc) (ingest.Source, error) { return src, nil }).NewReader(0)

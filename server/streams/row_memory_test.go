@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/instance"
 	"github.com/alluviumdb/alluvium/server/streams"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -56,7 +55,7 @@ func (p *partition) decode(t *testing.T, elements int, use func()) {
 
 // Each record fits in the pool until it expands.
 func TestLargeBatchesTakeTurns(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		env, cfg := newEnv(1<<20, 1<<20), streams.Config{Scheduler: resource.NewCPUScheduler(1)}
 		var wg sync.WaitGroup
 		var holders atomic.Int32

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // scriptedStream is a source whose only reader returns the responses that a test gives it.
@@ -36,7 +35,7 @@ func (s *scriptedStream) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 func TestStalenessTracker(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		const tick = 500 * time.Millisecond
 		stream, tracker := &scriptedStream{batches: make(chan *ingest.RawBatch)}, &StalenessTracker{currentAt: time.Now()}
 		stream.heard.Store(&time.Time{})

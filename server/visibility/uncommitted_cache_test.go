@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/instance"
@@ -20,7 +20,7 @@ import (
 )
 
 func TestUncommittedRowsReturnTheirMemory(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		pool := resource.NewPool(100)
 		u := NewUncommitted(&instance.Env{Config: instance.Config{Memory: pool}}, nil)
 		read := func(block string, bytes int64) *uncommittedReader {
@@ -45,7 +45,7 @@ func TestUncommittedRowsReturnTheirMemory(t *testing.T) {
 }
 
 func TestColumnsOfUncommittedRowsAreCharged(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		u := NewUncommitted(&instance.Env{Config: instance.Config{Memory: resource.NewPool(1 << 20)}}, nil)
 		fields := slices.Repeat([]schema.Field{{ID: 1, Type: schema.Int32}}, 1600)
 		live, err := mutable.New(mutable.Config{Table: &schema.Table{Schema: &schema.Schema{Fields: fields}, Config: &schema.TableConfig{}}})
@@ -73,7 +73,7 @@ func TestUncommittedSchemaIsDecodedOnce(t *testing.T) {
 
 // Each ROLLBACK TO SAVEPOINT can leave an entry behind that has its own copy of the definition.
 func TestUncommittedSchemaIsCharged(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		env := instancetest.NewEnv(t, "server", instancetest.Table(""))
 		env.Memory = resource.NewPool(1 << 20)
 		altered, err := json.Marshal(&schema.Schema{Fields: []schema.Field{{ID: 1, Type: schema.Text, Default: strings.Repeat("a", 2<<20)}}})

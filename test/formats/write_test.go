@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -22,7 +23,7 @@ import (
 func writeCluster(t *testing.T, name string, f frozen.Fixture) {
 	defer func(rows uint64) { pkindex.CheckpointRows = rows }(pkindex.CheckpointRows)
 	pkindex.CheckpointRows = 1
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC)))
 		defer time.Sleep(testutil.Timeout) // lets sleeping goroutines exit
 		c := newCluster(t, name, f)

@@ -22,6 +22,7 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
+	"testing/synctest"
 	"time"
 	_ "unsafe" // for go:linkname
 
@@ -187,7 +188,7 @@ func runChild(t *testing.T, seed uint64) {
 	cryptotest.SetGlobalRandom(t, seed)
 	onSync = func(int) {}
 	seedRuntime(seed)
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(earliestStart.Add(rand.N(365 * 24 * time.Hour))))
 		// The virtual clock stops when the test ends. Advance it first, so that goroutines that are
 		// sleeping between retries can exit.

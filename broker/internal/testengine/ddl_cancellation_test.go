@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -129,7 +128,7 @@ func TestCanceledDDLIsAtomic(t *testing.T) {
 		"drop index i, j",
 		"drop table t, tmp cascade",
 	} {
-		t.Run(text, func(t *testing.T) { testutil.Bubble(t, func(t *testing.T) { testCanceledDDLIsAtomic(t, text) }) })
+		t.Run(text, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { testCanceledDDLIsAtomic(t, text) }) })
 	}
 }
 
@@ -183,7 +182,7 @@ func TestCanceledDDLEndsAtOnce(t *testing.T) {
 		"calls":     "create table u (c int default greatest(" + list("#()") + "))",
 	} {
 		t.Run(name, func(t *testing.T) {
-			testutil.Bubble(t, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
 				c := newCancelingCluster(t, "set search_path = public, s")
 				if err := c.run(t.Context(), text, 100); sqlerr.Code(err) != sqlerr.QueryCanceled || c.steps < -20 {
 					t.Errorf("got %v, %d steps after the cancellation", err, -c.steps)

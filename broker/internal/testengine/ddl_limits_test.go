@@ -5,9 +5,9 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // repeated lists n copies of item, in which # stands for the number of the copy.
@@ -73,7 +73,7 @@ func TestConstraintsAreCountedAsTheyAreAdded(t *testing.T) {
 }
 
 func TestRestartIdentityObeysStatementTimeout(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		c := newCancelingCluster(t, "create table t ("+repeated(100, "c# serial", ",")+"); set statement_timeout = '1s'")
 		if err := c.stall(t.Context(), "truncate t restart identity", 100); sqlerr.Code(err) != sqlerr.QueryCanceled || c.steps < -20 {
 			t.Errorf("got %v, %d steps after the timeout", err, -c.steps)

@@ -6,9 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // testOwner indexes cache items by name.
@@ -42,7 +41,7 @@ func (o *testOwner) names() string {
 }
 
 func TestIdleItemsAreEvicted(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		o := &testOwner{c: New(100), items: map[string]*Item{}}
 		for _, name := range []string{"never hit", "hit early", "hit late", "updated"} {
 			o.put(name, Results, 1)

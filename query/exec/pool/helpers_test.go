@@ -9,7 +9,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestBlockedHelperReleasesToken checks that a helper blocked on a client frees its token.
@@ -45,7 +44,7 @@ func TestBlockedHelperReleasesToken(t *testing.T) {
 // TestHelperDoesNotWaitForAnotherQuery checks that a helper continues after it has emitted, although a long
 // query has taken its token.
 func TestHelperDoesNotWaitForAnotherQuery(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		h := NewHelpers(1)
 		var long sync.WaitGroup
 		start := time.Now()

@@ -2,10 +2,10 @@ package costmodel
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -25,7 +25,7 @@ func (s *slowTable) Column(uint32) plan.ColumnStatistics {
 }
 
 func TestSampling(t *testing.T) {
-	testutil.Bubble(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		table := &slowTable{}
 		of := func(uint32) plan.Statistics { return table }
 		var s Sampling

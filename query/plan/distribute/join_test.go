@@ -12,8 +12,8 @@ import (
 func TestForcedExchanges(t *testing.T) {
 	const fullJoin = " from customer full join orders on c_custkey = o_custkey"
 	for text, want := range map[string]int{
-		"select count(*) from orders":                                    0,
-		"select 1 from nation join region on n_regionkey <> r_regionkey": 2,
+		"select count(*) from orders":                                                                                 0,
+		"select 1 from nation join region on n_regionkey <> r_regionkey":                                              2,
 		"select 1 from nation, lateral (select r_name from region where r_name < n_name and random() < 2 offset 0) r": 2,
 		"select lag(1) over (order by n_name) from nation":                                                            1,
 		"select n_name, count(*) from nation group by 1":                                                              1,

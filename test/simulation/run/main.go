@@ -35,7 +35,8 @@ type patch struct{ file, old, new string }
 var patches = []patch{
 	// Randomness.
 	{"runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{})"},
-	{"runtime/rand.go", "mp.cheaprand = rand()", "mp.cheaprand = bootstrapRand()"},
+	{"runtime/rand.go", "mp.cheaprand = uint32(rand())", "mp.cheaprand = uint32(bootstrapRand())"},
+	{"runtime/rand.go", "mp.cheaprand64 = rand()", "mp.cheaprand64 = bootstrapRand()"},
 	{"runtime/rand.go", "func rand() uint64 {", "& if getg() == getg().m.curg { return simRand(getg().bubble != nil) }"},
 	{"runtime/select.go", "cheaprandn(", "randn("},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(simRand(true))"},

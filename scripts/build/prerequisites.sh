@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-# at_least VERSION MAJOR MINOR succeeds if VERSION, such as go1.26.3 or v26.15.1, is MAJOR.MINOR or newer.
+# at_least VERSION MAJOR MINOR succeeds if VERSION, such as go1.27.5 or v26.15.1, is MAJOR.MINOR or newer.
 at_least() {
   [[ $1 =~ ([0-9]+)\.([0-9]+) ]] && ((BASH_REMATCH[1] > $2 || BASH_REMATCH[1] == $2 && BASH_REMATCH[2] >= $3))
 }

@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 const (
@@ -91,6 +94,7 @@ type fetchMemory struct {
 	// expansion is the ratio of parsed to fetched size in the latest response with records, in sixteenths.
 	expansion  atomic.Int64
 	isBusy     atomic.Bool // changes with mu held
+	isFull     atomic.Bool // whether errFetchFull has ended the response, until the client asks for its backoff
 	batch      batchInProgress
 	turn       *resource.Lease // of fetchBudget.turns; ends when the reader asks for more records
 	turnExpiry *time.Timer     // nil until the first turn
@@ -291,6 +295,23 @@ func (m *fetchMemory) idleSignal() <-chan struct{} {
 
 // Decompress implements kgo.Decompressor. Only the first batch of a response can exceed the allowance, so that fetches progress.
 func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	out, err := m.decompress(src, codec)
+	m.isFull.Store(errors.Is(err, errFetchFull))
+	return out, err
+}
+
+// backoff returns how long the client waits after a number of consecutive failures. The client counts errFetchFull
+// as a failure, but the rest of a full response should be fetched at once. Other delays are close to the
+// library's defaults.
+func (m *fetchMemory) backoff(failures int) time.Duration {
+	if m.isFull.Swap(false) {
+		return 0
+	}
+	d := retry.Delay(max(failures-1, 0), 250*time.Millisecond, maxBackoff)
+	return d - rand.N(d/5)
+}
+
+func (m *fetchMemory) decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
 	r, d := m.response(), smallBatches
 	first := r.used == 0
 	// Waiting before the size is known avoids decompressing most large batches twice.
@@ -309,12 +330,14 @@ func (m *fetchMemory) Decompress(src []byte, codec kgo.CompressionCodecType) ([]
 		out, n, err = m.budget.decompress(d, src, codec)
 	}
 	switch {
+	case !first && (err != nil || r.used+n > r.allowance):
+		// A bad batch fails as the first of the next response. The reader ignores an error that comes with records,
+		// and the client reports an oversized batch only once.
+		return nil, errFetchFull
 	case err != nil:
 		return nil, err
 	case n > max(m.largeBatches.limit, m.budget.shared): // a large process can afford a batch of very many records
 		return nil, kgo.ErrMaxDecompress
-	case !first && r.used+n > r.allowance:
-		return nil, errFetchFull
 	case n > reserved && !r.fits(n):
 		// Drop the output while waiting, because it is the memory that is waited for.
 		if m.reserve(n) != nil {

@@ -322,3 +322,47 @@ func TestOversizedBatchIsRejected(t *testing.T) {
 	f("too many records", bytes.Repeat(record(0), limit/100), kgo.ErrMaxDecompress)
 	f("too many headers", record(limit/50), kgo.ErrMaxDecompress)
 }
+
+// The client takes errFetchFull for a failure, and by default would back off for up to five seconds after each response.
+func TestFullResponsesAreFetchedWithoutBackoff(t *testing.T) {
+	const batches = 30
+	fx := newFixture(t, 1, nil)
+	fx.src.budget = newFetchBudget(0)
+	fx.produceBatches(kgo.ZstdCompression(), batches, 1, kgo.Record{Value: make([]byte, minAllowance*3/4)})
+	r := fx.reader(0)
+	ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Second)
+	defer cancel()
+	for i := range batches {
+		batch, err := r.Fetch(ctx)
+		if err != nil {
+			t.Fatalf("after %d of %d batches: %v", i, batches, err)
+		}
+		expect(t, "records", len(batch.Records), 1)
+	}
+	expect(t, "retries", fx.events.retryCount(), 0)
+}
+
+// The client reports an oversized batch only once, so the error must not arrive together with records.
+func TestOversizedBatchAfterOtherBatchesIsReported(t *testing.T) {
+	fx := newFixture(t, 1, nil)
+	fx.src.budget, fx.src.largeBatches = newFetchBudget(1<<30), newLimitedDecompressor(2*smallBatchBytes)
+	fx.produce(0, 1)
+	cl, err := kgo.NewClient(kgo.SeedBrokers(fx.brokers...), kgo.DefaultProduceTopic(topic),
+		kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(4*smallBatchBytes))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.ProduceSync(fx.ctx, &kgo.Record{Value: make([]byte, 3*smallBatchBytes)}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	r := fx.reader(0)
+	fx.read(r, 1)
+	// One call, because a reader that parks between calls gets a new client.
+	ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Second)
+	defer cancel()
+	fx.src.onRetry = func(uint32, int, error) { cancel() }
+	if _, err := r.Fetch(ctx); !errors.Is(err, context.Canceled) {
+		t.Errorf("the reader did not report the batch: %v", err)
+	}
+}

@@ -114,7 +114,7 @@ func (s *Source) newClient(partition int32, offset int64, memory *fetchMemory, f
 		kgo.FetchMaxBytes(fetchBytes),
 		kgo.FetchMaxPartitionBytes(memory.fetchBytes(fetchBytes)),
 		kgo.KeepControlRecords(),
-		kgo.WithDecompressor(memory), kgo.WithPools(memory), kgo.WithHooks(memory),
+		kgo.WithDecompressor(memory), kgo.WithPools(memory), kgo.WithHooks(memory), kgo.RetryBackoffFn(memory.backoff),
 	}, more, s.opts)...)
 }
 

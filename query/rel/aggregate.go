@@ -369,12 +369,6 @@ func (a *aggregate) fold(b *column.Batch, to []*grouping) error {
 		}
 	}
 	for _, g := range to {
-		// While spilling, the rows of new groups go to disk, so the hash table does not grow.
-		if !a.spilling {
-			if err := a.rt.Mem.Check(g.growth(b.N)); err != nil {
-				return err
-			}
-		}
 		if err := g.add(groups, inputs, b.N); err != nil {
 			return err
 		}

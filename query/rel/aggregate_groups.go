@@ -67,15 +67,20 @@ func (g *grouping) hold(n int64) error {
 // growth returns an upper bound on the bytes that the hash table and the accumulators allocate when
 // the given number of rows is added. It ignores small allocations.
 func (g *grouping) growth(rows int) int64 {
-	n, groups := int64(0), 0
-	if len(g.set) > 0 {
-		n += g.table.Growth(rows)
-		if g.n+rows > g.grown {
-			groups = max(g.n+rows, 2*g.grown)
-		}
+	if len(g.set) == 0 {
+		return g.stateGrowth(g.n, rows)
+	}
+	return g.table.Growth(rows) + g.stateGrowth(g.n+rows, rows)
+}
+
+// stateGrowth is the accumulators' part of growth, if the rows bring the number of groups to the given total.
+func (g *grouping) stateGrowth(groups, rows int) int64 {
+	n, capacity := int64(0), 0
+	if groups > g.grown {
+		capacity = max(groups, 2*g.grown)
 	}
 	for _, a := range g.accs {
-		n += accum.Growth(a, g.grown, groups, rows)
+		n += accum.Growth(a, g.grown, capacity, rows)
 	}
 	return n
 }
@@ -108,7 +113,9 @@ func (g *grouping) free() {
 // add aggregates n input rows. It reserves memory after each accumulator, because a statement can have
 // thousands, and growth knows nothing about their size before the first batch.
 func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error {
-	g.assignGroups(groups, n)
+	if err := g.admit(groups, n); err != nil {
+		return err
+	}
 	grows := g.n > g.grown
 	if grows {
 		g.grown = max(g.n, 2*g.grown)
@@ -130,6 +137,23 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 		g.countInput(inputs)
 	}
 	return g.hold(size + 8*int64(cap(g.inputBytes)))
+}
+
+// admit assigns n rows to their groups, and fails if the hash table or the states could not grow for them. It checks the
+// states last, because they can be large and most rows may share a few groups.
+func (g *grouping) admit(groups []*column.Vector, n int) error {
+	if g.a.spilling { // the rows of new groups go to disk, so the hash table does not grow
+		g.assignGroups(groups, n)
+		return nil
+	}
+	before := g.table.Bytes()
+	if len(g.set) > 0 {
+		if err := g.a.rt.Mem.Check(g.table.Growth(n)); err != nil {
+			return err
+		}
+	}
+	g.assignGroups(groups, n)
+	return g.a.rt.Mem.Check(max(g.table.Bytes()-before, 0) + g.stateGrowth(g.n, n))
 }
 
 // update passes the input of a batch of n rows to aggregate i.

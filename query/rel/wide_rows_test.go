@@ -296,3 +296,13 @@ func TestLargeStatesOfManyGroups(t *testing.T) {
 		}
 	}
 }
+
+// The memory check counts the groups of a batch, not its rows.
+func TestLargeStatesOfFewGroups(t *testing.T) {
+	for _, rows := range []int{4000, 50_000} {
+		text := fmt.Sprintf("SELECT count(h) FROM (SELECT histogram(i, 0, 1, 10000) h FROM generate_series(1, %d) i GROUP BY i %% 2) s", rows)
+		if got := result(limited(16<<20), text, Env{}); got != "2" {
+			t.Errorf("%s: got %.40s, want 2", text, got)
+		}
+	}
+}

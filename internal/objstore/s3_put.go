@@ -184,12 +184,16 @@ func (s *s3Store) multipartUpload(ctx context.Context, t *target, send func(cont
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	_, err = call(s, t.key, func(c *s3.Client) (*s3.CompleteMultipartUploadOutput, error) {
+	out, err := call(s, t.key, func(c *s3.Client) (*s3.CompleteMultipartUploadOutput, error) {
 		return c.CompleteMultipartUpload(ctx, &s3.CompleteMultipartUploadInput{
 			Bucket: &s.bucket, Key: t.name, UploadId: begun.UploadId, IfNoneMatch: t.ifNoneMatch,
 			MultipartUpload: &types.CompletedMultipartUpload{Parts: done},
 		})
 	})
+	// S3 sends the status 200 before it knows the outcome, and the SDK accepts a response that ends without a result.
+	if err == nil && out.ETag == nil && out.Key == nil {
+		return s.translate(t.key, errors.New("S3 returned no result for CompleteMultipartUpload"))
+	}
 	return err
 }
 
@@ -224,7 +228,7 @@ func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) er
 	if t.size > s.parts.copyBytes {
 		return s.copyParts(ctx, t, source)
 	}
-	_, err = call(s, key, func(c *s3.Client) (*s3.CopyObjectOutput, error) {
+	out, err := call(s, key, func(c *s3.Client) (*s3.CopyObjectOutput, error) {
 		return c.CopyObject(ctx, &s3.CopyObjectInput{
 			Bucket: &s.bucket, Key: t.name, CopySource: &source,
 			// Without this, some S3-compatible stores consider a copy onto the same key to change
@@ -234,6 +238,9 @@ func (s *s3Store) Rewrite(ctx context.Context, key string, opts ...PutOption) er
 			SSEKMSKeyId: t.kmsKey(), BucketKeyEnabled: t.bucketKey(),
 		})
 	})
+	if err == nil && (out.CopyObjectResult == nil || out.CopyObjectResult.ETag == nil) { // as in multipartUpload
+		return s.translate(key, errors.New("S3 returned no result for CopyObject"))
+	}
 	return err
 }
 

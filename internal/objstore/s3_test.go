@@ -178,3 +178,25 @@ func TestPutEncrypted(t *testing.T) {
 		t.Errorf("the object was deleted: %v", err)
 	}
 }
+
+// S3 sends the status of a long request before it knows the outcome, so only a result proves success.
+func TestResponseWithoutResultIsAnError(t *testing.T) {
+	s := watchedS3(t, "", func(w http.ResponseWriter, r *http.Request) bool {
+		completes := r.Method == http.MethodPost && r.URL.Query().Has("uploadId")
+		if !completes && r.Header.Get("X-Amz-Copy-Source") == "" {
+			return false
+		}
+		fmt.Fprint(w, `<?xml version="1.0" encoding="UTF-8"?>   `)
+		return true
+	})
+	s.parts.putBytes = 10
+	if err := s.Put(t.Context(), "large", bytes.NewReader(make([]byte, 100)), 100); err == nil || !IsTransient(err) {
+		t.Errorf("multipart upload: got %v, want a transient error", err)
+	}
+	if err := s.Put(t.Context(), "small", strings.NewReader("x"), 1); err != nil {
+		t.Fatal(err)
+	}
+	if err := s.Rewrite(t.Context(), "small", InClass("STANDARD_IA")); err == nil || !IsTransient(err) {
+		t.Errorf("copy: got %v, want a transient error", err)
+	}
+}

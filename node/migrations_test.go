@@ -102,6 +102,7 @@ func TestMigrationOfBusyTable(t *testing.T) {
 		<-progress
 		<-progress
 		script(t, a, steps[1], "COMMIT")
+		<-progress // an INSERT that has met this migration's lock would also wait for the next migration
 	}
 	stop.Store(true)
 	for range progress {

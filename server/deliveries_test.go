@@ -346,8 +346,8 @@ func TestSnapshotKeepsValidTimePast(t *testing.T) {
 // A connector that resumes within a transaction repeats BEGIN and counts only the remaining events.
 func TestResumedTransactions(t *testing.T) {
 	// In a script, "B2" begins transaction 2, and "E2,3" ends it with a count of 3. "2,4,1" is its change of
-	// row 4, with the ordinal 1. Each transaction sets all four rows to its number. "R1,4" is the END record that
-	// Debezium 3 resends, which also counts the events before the checkpoint and has the commit's position.
+	// row 4, with the ordinal 1. Each transaction sets all four rows to its number. "R1,4" is like "E1,4", but as
+	// Debezium 3 resends it after a restart. Its count includes events that are not resent, and its ID has the commit's LSN.
 	const first, second = "B1 1,1,1 1,2,2 1,3,3 1,4,4 E1,4 pause ", "B2 2,1,1 2,2,2 2,3,3 2,4,4 E2,4 pause "
 	for name, script := range map[string]string{
 		"late remainder":  "B2 2,1,1 2,2,2 2,3,3 pause B2 E2,2 pause 2,3,1 pause 2,4,2",

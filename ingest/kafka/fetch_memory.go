@@ -331,8 +331,8 @@ func (m *fetchMemory) decompress(src []byte, codec kgo.CompressionCodecType) ([]
 	}
 	switch {
 	case !first && (err != nil || r.used+n > r.allowance):
-		// A bad batch fails as the first of the next response. The reader ignores an error that comes with records,
-		// and the client reports an oversized batch only once.
+		// End the response here, so that a bad batch comes first in the next one and fails there. An error here would
+		// be lost: our reader ignores errors that come with records, and franz-go does not repeat this one.
 		return nil, errFetchFull
 	case err != nil:
 		return nil, err

@@ -358,7 +358,8 @@ func TestOversizedBatchAfterOtherBatchesIsReported(t *testing.T) {
 	}
 	r := fx.reader(0)
 	fx.read(r, 1)
-	// One call, because a reader that parks between calls gets a new client.
+	// Call Fetch only once. An idle reader replaces its Kafka client between calls, and the new client would report
+	// the batch again and hide the bug.
 	ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Second)
 	defer cancel()
 	fx.src.onRetry = func(uint32, int, error) { cancel() }

@@ -190,7 +190,7 @@ func (s *s3Store) multipartUpload(ctx context.Context, t *target, send func(cont
 			MultipartUpload: &types.CompletedMultipartUpload{Parts: done},
 		})
 	})
-	// S3 sends the status 200 before it knows the outcome, and the SDK accepts a response that ends without a result.
+	// S3 sends HTTP 200 before the upload is complete, and the outcome in the body. The SDK takes an empty body for success.
 	if err == nil && out.ETag == nil && out.Key == nil {
 		return s.translate(t.key, errors.New("S3 returned no result for CompleteMultipartUpload"))
 	}

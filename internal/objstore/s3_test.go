@@ -179,7 +179,7 @@ func TestPutEncrypted(t *testing.T) {
 	}
 }
 
-// S3 sends the status of a long request before it knows the outcome, so only a result proves success.
+// S3 answers a slow request with HTTP 200 before it has finished, so only a result in the body proves success.
 func TestResponseWithoutResultIsAnError(t *testing.T) {
 	s := watchedS3(t, "", func(w http.ResponseWriter, r *http.Request) bool {
 		completes := r.Method == http.MethodPost && r.URL.Query().Has("uploadId")

@@ -73,7 +73,7 @@ func (g *grouping) growth(rows int) int64 {
 	return g.table.Growth(rows) + g.stateGrowth(g.n+rows, rows)
 }
 
-// stateGrowth is the accumulators' part of growth, if the rows bring the number of groups to the given total.
+// stateGrowth bounds the bytes that the accumulators allocate to hold the given number of groups and take more rows.
 func (g *grouping) stateGrowth(groups, rows int) int64 {
 	n, capacity := int64(0), 0
 	if groups > g.grown {
@@ -139,8 +139,8 @@ func (g *grouping) add(groups []*column.Vector, inputs []aggInput, n int) error 
 	return g.hold(size + 8*int64(cap(g.inputBytes)))
 }
 
-// admit assigns n rows to their groups, and fails if the hash table or the states could not grow for them. It checks the
-// states last, because they can be large and most rows may share a few groups.
+// admit assigns n rows to their groups, and fails if that would exceed the memory limit. It checks the aggregate states
+// once the number of groups is known, because assuming one group per row would reject large states that do fit.
 func (g *grouping) admit(groups []*column.Vector, n int) error {
 	if g.a.spilling { // the rows of new groups go to disk, so the hash table does not grow
 		g.assignGroups(groups, n)

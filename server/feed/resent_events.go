@@ -57,8 +57,8 @@ func (e *changeEvent) rewinds(m *pb.ChangeMark) bool {
 	return e.compareToMark(m) <= 0 && e.order.sent.Sub(time.UnixMicro(m.SentMicros)) > reorderWindow
 }
 
-// endsBefore reports whether e is the END record of a transaction that precedes the one of mark m, which may be nil.
-// Debezium 3 resends an END record with the counts of the whole transaction, but only the events after its checkpoint.
+// endsBefore reports whether e is the END record of a transaction that committed before the event at position m, which
+// may be nil. Debezium 3 can resend such a record without all the events that it counts, so they must not be awaited.
 func (e *changeEvent) endsBefore(m *pb.ChangeMark) bool {
 	return e.commitLSN != 0 && e.commitLSN <= m.GetPreviousCommit() && e.Time-m.GetCommitMicros() <= maxCommitTimeInversion.Microseconds()
 }

@@ -1,8 +1,13 @@
 package fulltext
 
 import (
+	"hash/crc32"
 	"strings"
 	"testing"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/rangetable"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -23,6 +28,35 @@ func TestEachWord(t *testing.T) {
 	f("\xff\xfea", "a")
 	f(strings.Repeat("x", 300), strings.Repeat("x", 255)+"|"+strings.Repeat("x", 45))
 	f("", "")
+}
+
+// A failure after an upgrade of Go means that Unicode has changed the category, script or case of an existing
+// character. The tokenizer must then keep treating that character as before, because stored indexes do.
+func TestEveryCharacterIsTokenizedAsInStoredIndexes(t *testing.T) {
+	sum := crc32.NewIEEE()
+	var text []byte
+	for r := range rune(unicode.MaxRune + 1) {
+		text = text[:0]
+		for _, prefix := range []string{"a", " a.", " 1,"} {
+			text = utf8.AppendRune(append(text, prefix...), r)
+		}
+		EachWord(text, func(word []byte) bool { sum.Write(append(word, ' ')); return true })
+	}
+	if got, want := sum.Sum32(), uint32(0xf6c80aaf); got != want {
+		t.Errorf("the checksum of all words is %#x with Unicode %s, want %#x", got, unicode.Version, want)
+	}
+}
+
+func TestCharactersOfLaterUnicodeVersionsSeparateWords(t *testing.T) {
+	current := knownRunes
+	t.Cleanup(func() { knownRunes = current })
+	knownRunes = rangetable.Assigned("15.0.0")
+	var words []string
+	// Unicode 16 added the capital letter U+A7CB, whose lower case is the much older U+0264.
+	EachWord([]byte("a\uA7CBb c.\uA7CB \u0264"), func(w []byte) bool { words = append(words, string(w)); return true })
+	if got, want := strings.Join(words, "|"), "a|b|c|\u0264"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 func TestMatch(t *testing.T) {

@@ -10,10 +10,24 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/rangetable"
 )
 
 // MaxWordBytes is the maximum length of a word. A longer word is split into several.
 const MaxWordBytes = 255
+
+// knownRunes holds the characters that can be part of a word. Stored text indexes contain words, so the
+// tokenizer is part of the segment format, and must not change when Go adopts a newer version of Unicode.
+var knownRunes = rangetable.Assigned("17.0.0")
+
+// decodeRune is like utf8.DecodeRune, but also returns utf8.RuneError for a character that is not in knownRunes.
+func decodeRune(text []byte) (r rune, size int) {
+	if r, size = utf8.DecodeRune(text); r >= utf8.RuneSelf && !unicode.Is(knownRunes, r) {
+		r = utf8.RuneError
+	}
+	return r, size
+}
 
 // EachWord calls f for the words of a text in order, until it returns false.
 // The word is only valid during the call.
@@ -55,7 +69,10 @@ func wordEnd(text []byte, i int) (end int, ascii bool) {
 	start, ascii := i, true
 	var before rune
 	for i < len(text) {
-		r, n := utf8.DecodeRune(text[i:])
+		r, n := rune(text[i]), 1
+		if r >= utf8.RuneSelf {
+			r, n = decodeRune(text[i:])
+		}
 		switch {
 		case i+n-start > MaxWordBytes:
 			return i, ascii
@@ -64,7 +81,7 @@ func wordEnd(text []byte, i int) (end int, ascii bool) {
 				return i + n, false
 			}
 			return i, ascii
-		case isWordRune(r) && !(r == utf8.RuneError && n == 1):
+		case isWordRune(r):
 		case before != 0 && joins(before, r, text[i+n:]):
 		default:
 			return i, ascii
@@ -91,7 +108,7 @@ func isSingle(r rune) bool {
 // joins reports whether the punctuation r is part of a word, given its neighbors, as in don't or
 // 3.14.
 func joins(before, r rune, rest []byte) bool {
-	after, _ := utf8.DecodeRune(rest)
+	after, _ := decodeRune(rest)
 	switch r {
 	case '\'', '\u2019':
 		return unicode.IsLetter(before) && unicode.IsLetter(after)

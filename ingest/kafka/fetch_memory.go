@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -307,8 +306,7 @@ func (m *fetchMemory) backoff(failures int) time.Duration {
 	if m.isFull.Swap(false) {
 		return 0
 	}
-	d := retry.Delay(max(failures-1, 0), 250*time.Millisecond, maxBackoff)
-	return d - rand.N(d/5)
+	return retry.Jitter(retry.Delay(max(failures-1, 0), 250*time.Millisecond, maxBackoff))
 }
 
 func (m *fetchMemory) decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {

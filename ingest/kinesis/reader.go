@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -85,8 +84,7 @@ const (
 
 // backoff returns an exponential delay with jitter, so that shards do not retry in lockstep.
 func backoff(attempt int) time.Duration {
-	d := retry.Delay(attempt-1, minBackoff, maxBackoff)
-	return d*3/4 + rand.N(d/2)
+	return retry.Jitter(retry.Delay(attempt-1, minBackoff, maxBackoff))
 }
 
 // isPermanent reports whether retrying cannot fix err.

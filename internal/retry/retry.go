@@ -5,6 +5,7 @@ package retry
 import (
 	"cmp"
 	"context"
+	"math/rand/v2"
 	"time"
 )
 
@@ -30,6 +31,9 @@ func Delay(n int, first, limit time.Duration) time.Duration {
 	}
 	return first << n
 }
+
+// Jitter returns a random duration within a quarter of d, so that callers that failed together do not retry together.
+func Jitter(d time.Duration) time.Duration { return d - d/4 + rand.N(d/2+1) }
 
 // Backoff produces delays that double from Min to Max, without jitter. It is not safe for
 // concurrent use.

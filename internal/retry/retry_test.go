@@ -3,6 +3,8 @@ package retry
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +25,19 @@ func TestSleep(t *testing.T) {
 			t.Errorf("Wait = %v, want the context's error", err)
 		}
 	})
+}
+
+func TestJitterCoversItsRange(t *testing.T) {
+	seen := map[time.Duration]bool{}
+	for range 1000 {
+		seen[Jitter(8)] = true
+	}
+	if got, want := slices.Sorted(maps.Keys(seen)), []time.Duration{6, 7, 8, 9, 10}; !slices.Equal(got, want) {
+		t.Errorf("Jitter(8) returned %v, want %v", got, want)
+	}
+	if got := Jitter(0); got != 0 {
+		t.Errorf("Jitter(0) = %v", got)
+	}
 }
 
 func TestBackoffDoublesWithoutOverflow(t *testing.T) {

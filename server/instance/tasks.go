@@ -3,7 +3,6 @@ package instance
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"time"
 
@@ -112,7 +111,7 @@ func (t *TaskSet) End(name string, err error) {
 	pause := retry.Delay(x.fails, firstRetry, lastRetry)
 	x.running, x.err = false, err
 	x.fails++
-	x.retryAt = time.Now().Add(pause/2 + rand.N(pause))
+	x.retryAt = time.Now().Add(retry.Jitter(pause))
 }
 
 // Clear discards the failure and backoff of a task that is not running.

@@ -179,6 +179,20 @@ func TestCursorEndsWithThePrivilegeOfAViewOwner(t *testing.T) {
 	f.expect(ann, "FETCH open", "ERROR 42501")
 }
 
+func TestCursorEndsWithARolledBackGrant(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE ROLE readers", "GRANT SELECT ON vault TO readers",
+		"CREATE ROLE deputies NOINHERIT ROLE eve", "GRANT readers TO deputies WITH ADMIN OPTION")
+	for _, undo := range []string{"ROLLBACK TO s", "ROLLBACK"} {
+		run(t, f.admin, "GRANT readers TO eve")
+		run(t, f.eve, "DECLARE c CURSOR WITH HOLD FOR SELECT i FROM vault, generate_series(1, 2) i")
+		run(t, f.admin, "REVOKE readers FROM eve")
+		run(t, f.eve, "BEGIN", "SAVEPOINT s", "GRANT readers TO eve", "FETCH c", undo)
+		f.expect(f.eve, "FETCH c", permissionDenied)
+		run(t, f.eve, "ROLLBACK", "CLOSE c")
+	}
+}
+
 func TestDefaultPrivilegesEndWithTheirSchema(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	run(t, f.admin, "CREATE ROLE bob", "CREATE SCHEMA reports", "ALTER DEFAULT PRIVILEGES IN SCHEMA reports GRANT SELECT ON TABLES TO eve, bob",

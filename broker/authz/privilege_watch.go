@@ -17,7 +17,7 @@ import (
 type Watch struct {
 	az         *Checker
 	privileges *access.EffectivePrivileges
-	version    uint64            // of the committed catalog at the last check
+	version    uint64            // of the committed catalog at the last check without uncommitted DDL
 	reads      []uint32          // OIDs of the relations that the statement reads
 	planned    map[uint32]string // see compiler.Query.Access
 	// authorization and role are the values of the settings session_authorization and role when the
@@ -52,7 +52,10 @@ func (w *Watch) Check(ctx context.Context) error {
 	if err := az.txn.RecheckDDL(ctx); err != nil {
 		return err
 	}
-	if w.version = version; changed {
+	if !az.txn.Writes.HasDDL() { // a rollback can undo an uncommitted grant without changing the version
+		w.version = version
+	}
+	if changed {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
 	}
 	return w.ended

@@ -193,6 +193,17 @@ func TestCursorEndsWithARolledBackGrant(t *testing.T) {
 	}
 }
 
+func TestCursorEndsWithItsRelation(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	run(t, f.admin, "CREATE VIEW shared AS SELECT pin FROM vault", "GRANT SELECT ON vault, shared TO eve")
+	run(t, f.eve, "CREATE TABLE eve.own AS SELECT 1 AS n", "DECLARE own CURSOR WITH HOLD FOR TABLE eve.own",
+		"DECLARE shared CURSOR WITH HOLD FOR TABLE shared", "DECLARE vault CURSOR WITH HOLD FOR TABLE vault")
+	run(t, f.admin, "DROP TABLE eve.own", "DROP VIEW shared", "REVOKE SELECT ON vault FROM eve", "DROP TABLE vault")
+	f.expect(f.eve, "FETCH own", "1")
+	f.expect(f.eve, "FETCH shared", permissionDenied)
+	f.expect(f.eve, "FETCH vault", permissionDenied)
+}
+
 func TestDefaultPrivilegesEndWithTheirSchema(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	run(t, f.admin, "CREATE ROLE bob", "CREATE SCHEMA reports", "ALTER DEFAULT PRIVILEGES IN SCHEMA reports GRANT SELECT ON TABLES TO eve, bob",

@@ -24,6 +24,7 @@ type Watch struct {
 	// statement began. A cursor keeps the identity that opened it, even after SET ROLE.
 	authorization, role string
 	ended               error
+	dropped             bool // the last check missed a relation that the user did not own
 }
 
 // Check fails if the privileges or policies on the watched relations have changed, or if the transaction's DDL
@@ -41,11 +42,14 @@ func (w *Watch) Check(ctx context.Context) error {
 	for _, action := range []access.Action{access.Monitor, access.Operate, access.Keys, access.Audit, access.Erase} { // they open system tables
 		changed = changed || w.privileges.Can(action) && !now.Can(action)
 	}
+	w.dropped = false
 	for _, oid := range w.reads {
 		o, ok := az.catalog().Protected(oid)
 		changed = changed || ok && !now.Superuser() && w.privileges.Fingerprint(o) != now.Fingerprint(o)
 		if planned, checked := w.planned[oid]; ok && checked {
 			changed = changed || planned != az.planFingerprint(now, oid, o)
+		} else if checked && !w.privileges.Owns(access.Object{ID: catalog.ObjectID(oid)}) {
+			w.dropped = true
 		}
 	}
 	changed = changed || w.viewOwnerLostAccess(now.Model())
@@ -59,6 +63,15 @@ func (w *Watch) Check(ctx context.Context) error {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
 	}
 	return w.ended
+}
+
+// CheckFetch is like Check, for a cursor or a stored result. It also fails if another user's relation has been dropped,
+// because no REVOKE could end the result after that. A running statement may finish, so that views can be replaced under load.
+func (w *Watch) CheckFetch(ctx context.Context) error {
+	if err := w.Check(ctx); err != nil || w == nil || !w.dropped {
+		return err
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "a table or view has been dropped since the statement began")
 }
 
 // viewOwnerLostAccess reports whether the owner of a watched view, with whose privileges the view reads, may

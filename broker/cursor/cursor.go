@@ -141,7 +141,7 @@ func (c *Cursor) Begin(ctx context.Context) (err error) {
 	if c.broken {
 		return c.unusable()
 	}
-	if err := c.watch.Check(ctx); err != nil {
+	if err := c.watch.CheckFetch(ctx); err != nil {
 		return err
 	}
 	c.generation++

@@ -64,7 +64,7 @@ func (r *StoredResult) Stats() leaf.Stats {
 // Page skips the first skip rows and passes up to n of the following rows to f. Each batch is valid
 // only during the call. Large rows are charged to memory, which may be nil.
 func (r *StoredResult) Page(memory *resource.Account, skip, n int64, f func(*column.Batch) error) error {
-	if err := r.cursor.watch.Check(r.ctx); err != nil {
+	if err := r.cursor.watch.CheckFetch(r.ctx); err != nil {
 		return err
 	}
 	// The result is not charged to any session, so it must not keep a batch of wide rows between pages.

@@ -94,7 +94,7 @@ func (r *Result) Continue(ctx context.Context) error {
 	if r.cursor != nil {
 		watch = r.cursor.Watch()
 	}
-	if err := watch.Check(ctx); err != nil {
+	if err := watch.CheckFetch(ctx); err != nil {
 		return err
 	}
 	r.Resume()

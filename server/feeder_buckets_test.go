@@ -182,6 +182,16 @@ func testFeedersHandOverPartitions(f *sharedFeed) {
 	f.checkRows(feedPartitions * keysPerGroup)
 }
 
+func TestOneFeederTakesOverAfterAChangeToOneBucket(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := newSharedFeed(t, feedPartitions, versionedFeed)
+		f.first.startMinion()
+		f.exec("ALTER TABLE fed SET (buckets = 1)")
+		f.produce(5*time.Second, 4*time.Second)
+		awaitResult(t, f.conn, "SELECT count(*), max(n) FROM fed", fmt.Sprintln(feedPartitions*keysPerGroup, f.total))
+	})
+}
+
 func TestFeedersShareCommits(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := newSharedFeed(t, feedPartitions, versionedFeed)

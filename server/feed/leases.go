@@ -97,6 +97,12 @@ func (l *leaseTable) peer(id string) *peerFeeder {
 	return l.peers[id]
 }
 
+func (l *leaseTable) forgetPeers() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	clear(l.peers)
+}
+
 func (l *leaseTable) setUnreachable(id string, unreachable bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

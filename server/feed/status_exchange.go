@@ -66,6 +66,8 @@ func (fd *Feed) announce() {
 // broadcast exchanges statuses with all peers. It does not wait for those that were unreachable.
 func (fd *Feed) broadcast(own *pb.FeederStatus) {
 	if fd.Def().Buckets() == 1 {
+		// The table may have had more buckets. Without calls, its former feeders would seem to keep their leases forever.
+		fd.leases.forgetPeers()
 		return
 	}
 	var awaited sync.WaitGroup

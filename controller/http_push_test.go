@@ -161,6 +161,7 @@ func TestPushAfterMerge(t *testing.T) {
 			load := apply(&pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: &pb.BeginSwap{Job: job, Worker: "w", TableId: table, Replaces: []string{from}}}})
 			apply(&pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{Load: load, Segments: []*pb.Segment{seg}}}})
 			apply(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
+			p.checkRequests(t, []requestCase{{"DELETE", "/segments/events/" + from, "", 409, "moved its rows to another segment"}})
 			apply(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: table, Segments: []string{from}}}})
 		}
 		file, other := string(p.segmentFile("a", nil, 1, 2)), string(p.segmentFile("a", nil, 1, 2, 3))

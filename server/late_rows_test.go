@@ -46,6 +46,8 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 		t.Fatal(err)
 	}
 	if down {
+		// A repeated request must not drop the segment early.
+		c.call("DELETE", "/segments/events/"+oldest.Name, nil)
 		time.Sleep(2 * time.Minute) // long enough for the controller to drop retired segments
 		c.loseDisk()
 		eventually(t, "the deleted segment is dropped", func() bool { return c.ctl.State().Segment(oldest.Name) == nil })

@@ -203,7 +203,9 @@ func TestHistory(t *testing.T) {
 		Reason:   clusterstate.ReasonRetention,
 	}}})
 	from(first)
-	m.must(drop) // the second delete drops the retired segment
+	m.must(drop) // nor may a repeated request
+	from(first)
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}}}})
 	from(retired)
 }
 

@@ -83,6 +83,10 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		if err := t.acceptFreeze(c); err != nil {
 			return nil, err
 		}
+	} else if c.Retain && !c.Lost {
+		if err := t.checkNotRewritten(c); err != nil {
+			return nil, err
+		}
 	}
 	isVisible := func(name string) bool {
 		seg := t.Segment(name)
@@ -99,10 +103,8 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		if seg == nil || seg.TableId != c.TableId {
 			continue
 		}
-		if c.Reason == clusterstate.ReasonRetention && seg.RetiredMicros != 0 {
-			// Another retention pass or a merge has already retired the segment. Do not drop it,
-			// because snapshots may still read it.
-			continue
+		if c.Retain && !c.Lost && seg.RetiredMicros != 0 {
+			continue // it is already retired, and snapshots or the rebuild of a key index may still need it
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
 			return nil, apierr.Conflict("segment %s is not committed yet and cannot be deleted", name)
@@ -148,6 +150,26 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	}
 	t.clampBoundary(c.TableId, gone)
 	return nil, nil
+}
+
+// checkNotRewritten rejects the deletion of a segment that a task, such as a merge, has replaced since the operator
+// listed it. The deletion would succeed without removing any row.
+func (s *State) checkNotRewritten(c *pb.DeleteSegments) error {
+	retiredAt := map[uint64]string{}
+	for _, name := range c.Segments {
+		if seg := s.Segment(name); seg.GetRetiredIndex() != 0 {
+			retiredAt[seg.RetiredIndex] = name
+		}
+	}
+	if len(retiredAt) == 0 {
+		return nil
+	}
+	for seg := range s.TableSegments(c.TableId) {
+		if name := retiredAt[seg.VisibleIndex]; name != "" && seg.EndReason == "task" {
+			return apierr.Conflict("cannot delete segment %s because a task has moved its rows to another segment: list the segments again", name)
+		}
+	}
+	return nil
 }
 
 // purgeSegments removes segments from the deletion queue once their servers have deleted the files.

@@ -2,6 +2,8 @@ package server
 
 import (
 	"fmt"
+	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +69,25 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 	c.awaitTotal(1, 10)
 	c.stream.Add(0, record("a", 1000, 3))
 	c.awaitTotal(2, 1010)
+}
+
+// The warning of a deletion says when rows with the deleted keys are accepted again.
+func TestDeletedKeysAreForgottenWithTheirSegment(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 2, `"dedupConfig":{"dedupEnabled":true}`)[0]
+		c.stream.Add(0, `{"user":"a","n":1}`, `{"user":"b","n":1}`)
+		c.awaitDurable(1)
+		oldest := c.srv.View().State().TableByName("events").Sorted()[0]
+		r, w := httptest.NewRequest("DELETE", "/segments/events/"+oldest.Name, nil), httptest.NewRecorder()
+		r.SetBasicAuth("admin", "x")
+		if c.ctl.Handler().ServeHTTP(w, r); !strings.Contains(w.Body.String(), "snapshot_retention from 15m") {
+			t.Errorf("got %d %s, want a warning", w.Code, w.Body)
+		}
+		c.call("POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"0s"}`))
+		eventually(t, "the segment is dropped", func() bool { return c.srv.View().State().Segment(oldest.TableId, oldest.Name) == nil })
+		c.stream.Add(0, `{"user":"a","n":10}`)
+		c.awaitTotal(1, 10)
+	})
 }
 
 // Replicas forget the keys of a deleted segment at different rows, so one can accept a row that another records as late.

@@ -2,6 +2,7 @@ package gc
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -64,6 +65,16 @@ func snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 		return *def.Config.SnapshotRetention
 	}
 	return settings.Duration(st, settings.SnapshotRetention, settings.DefaultSnapshotRetention)
+}
+
+// RememberedKeysWarning returns a warning for an operator who has deleted segments of a table with a key index, and nil
+// for other tables. Servers forget the keys only when DropRetired has dropped the segments.
+func RememberedKeysWarning(st *state.State, tab *pb.Table) []string {
+	if def, err := clusterstate.DecodeTable(tab); err != nil || !def.Model().HasKeyIndex() {
+		return nil
+	}
+	return []string{fmt.Sprintf("new rows with the deleted keys can be ignored as duplicate or late while system.segments lists the segments as RETIRED: "+
+		"wait before you send such rows, or lower the table's snapshot_retention from %v", snapshotRetention(st, tab))}
 }
 
 // purgedRetention is how long files with purged rows are retained for running queries.

@@ -116,7 +116,7 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 		return httpapi.Changed(fmt.Sprintf("Segment %s deleted: table %s has lost all %d rows of the segment; see system.ingestion_gaps",
 			s.Name, tab.Name, clusterstate.LiveRowCount(s)), nil), nil
 	}
-	return httpapi.Changed("Segment "+s.Name+" deleted", nil), nil
+	return httpapi.Changed("Segment "+s.Name+" deleted", gc.RememberedKeysWarning(h.Cluster.State(), tab)), nil
 }
 
 // deleteByTime deletes the sealed segments that are entirely within a time range. It requires a
@@ -181,5 +181,6 @@ func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) 
 		return nil, err
 	}
 	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
-	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), nil), nil
+	warnings := gc.RememberedKeysWarning(h.Cluster.State(), tab)
+	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), warnings), nil
 }

@@ -239,6 +239,17 @@ SELECT indexdef FROM pg_indexes WHERE tablename = 'twin' ORDER BY 1
 	c.eventually("SELECT count(*) FROM pg_indexes WHERE indexname IN ('plain', 'partial')", 2)
 }
 
+func TestCopiesRenameTheKeysOfTheirSource(t *testing.T) {
+	c := newS3Cluster(t)
+	c.exec(`CREATE TABLE t (id int CONSTRAINT main PRIMARY KEY, a int, b int, UNIQUE (a, b))`)
+	c.post("/v1/tables/t/backup", `{"name":"b"}`)
+	c.post("/v1/tables/t/clone", `{"name":"twin"}`)
+	c.eventually("SELECT count(*) FROM pg_indexes WHERE indexname IN ('twin_pkey', 'twin_a_b_key')", 2)
+	c.exec(`DROP TABLE t`)
+	c.post("/v1/backups/b/restore", ``)
+	c.eventually("SELECT count(*) FROM pg_indexes WHERE indexname IN ('main', 't_a_b_key')", 2)
+}
+
 func TestConfigWithoutUniqueKeyIsRejected(t *testing.T) {
 	c := newS3Cluster(t)
 	c.exec(`CREATE TABLE t (id int)`)

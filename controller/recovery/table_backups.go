@@ -234,7 +234,7 @@ func (bk *Backups) definitionOf(ctx context.Context, m *pb.Manifest, name string
 			k.Name = schema.DefaultPrimaryKeyName(name)
 		}
 	}
-	renameUniqueIndexes(bk.Cluster.State(), renamed)
+	renameKeys(bk.Cluster.State(), renamed)
 	warnings := omitForeignKeys(renamed)
 	if len(warnings) > 0 {
 		renamed.Document = nil // it no longer describes the schema

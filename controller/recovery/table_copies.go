@@ -31,16 +31,37 @@ func omitForeignKeys(s *pb.Schema) (warnings []string) {
 	return warnings
 }
 
-// renameUniqueIndexes renames each unique index whose name is already taken. s is the schema of a cloned or restored table.
-func renameUniqueIndexes(st *state.State, s *pb.Schema) {
+// renameKeys renames each key and unique index whose name is already taken. s is the schema of a cloned or restored table.
+func renameKeys(st *state.State, s *pb.Schema) {
 	space, table := schema.SplitSchema(s.Name)
+	keys := map[string]bool{} // the names of other tables' keys, which are also those of their indexes
+	for tab := range st.Tables() {
+		if other, _ := schema.SplitSchema(tab.Name); other == space {
+			for _, k := range tab.Schema.GetConstraints() {
+				keys[k.Name] = keys[k.Name] || k.Kind == pb.Constraint_PRIMARY_KEY || k.Kind == pb.Constraint_UNIQUE
+			}
+		}
+	}
 	taken := func(name string) bool {
 		raw := schema.JoinSchema(space, name)
-		return name == table || st.HasRelation(raw) || st.SQLIndex(raw) != nil
+		return name == table || keys[name] || st.HasRelation(raw) || st.SQLIndex(raw) != nil
 	}
 	for _, k := range s.Constraints {
-		if clusterstate.IsUniqueIndex(k) && taken(k.Name) {
-			k.Name, s.Document = pgname.Unused(s.Name, k.Name, "idx", func(name string) bool {
+		var parts []string
+		var label string
+		switch {
+		case clusterstate.IsUniqueIndex(k):
+			parts, label = []string{k.Name}, "idx"
+		case k.Kind == pb.Constraint_PRIMARY_KEY:
+			label = "pkey"
+		case k.Kind == pb.Constraint_UNIQUE:
+			label = "key"
+			for _, id := range k.Columns {
+				parts = append(parts, clusterstate.ColumnOf(s, id).GetName())
+			}
+		}
+		if label != "" && taken(k.Name) {
+			k.Name, s.Document = pgname.Unused(s.Name, strings.Join(parts, "_"), label, func(name string) bool {
 				return taken(name) || slices.ContainsFunc(s.Constraints, func(other *pb.Constraint) bool { return other.Name == name })
 			}), nil
 		}

@@ -212,7 +212,10 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	if err != nil {
 		return nil, err
 	}
-	if tab := t.Table(l.TableId); tab.GetTemporal() && l.Mode == pb.LoadMode_LOAD_APPEND {
+	if l.Mode == pb.LoadMode_LOAD_SWAP || l.Mode == pb.LoadMode_LOAD_REREAD {
+		return nil, apierr.Conflict("cannot stage the segment: load %d belongs to a task or a replay", l.Id)
+	}
+	if tab := t.Table(l.TableId); tab.GetTemporal() {
 		return nil, errTemporalLoad(tab)
 	}
 	if old := t.Segment(in.Name); old != nil {

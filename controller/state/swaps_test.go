@@ -258,3 +258,10 @@ func TestValidatingAlterRestartsMerges(t *testing.T) {
 	}
 	m.must(beginSwap(job.Number, 0, "w", tab, names...))
 }
+
+// The leader commits whatever a task's load has staged, so a client's file would bypass the table's keys and commit log.
+func TestTaskLoadRejectsUploads(t *testing.T) {
+	m, tab, names := streamed(t, 2)
+	l := m.load(beginSwap(m.job(beginJob(tab)).Number, 0, "w", tab, names[0]))
+	m.rejected(api.ErrConflict, "belongs to a task", stage(l.Id, "upload", 1))
+}

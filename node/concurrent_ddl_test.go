@@ -35,6 +35,8 @@ TRUNCATE $r {|RESTART IDENTITY CASCADE}
 INSERT INTO $r (k) VALUES ({1|2|3}) {|ON CONFLICT (k) DO UPDATE SET x = 1}
 {UPDATE $r SET $c = NULL|DELETE FROM $r} WHERE k = {1|2|3}
 SELECT * FROM $r t {|FOR UPDATE|JOIN $r u USING (k)}
+CLOSE ALL; DECLARE c CURSOR {|WITH HOLD} FOR TABLE $r
+{FETCH|MOVE} {1|ALL} FROM c
 SELECT pg_get_viewdef(oid), oid::regclass FROM pg_class WHERE relname IN ('a', 'b')`
 
 var templateChoice = regexp.MustCompile(`\{[^}]*\}|\$[rc]`)

@@ -130,3 +130,7 @@ func BoundaryText(def *schema.Table, b *pb.TimeBoundary) string {
 
 // ReasonRetention is the DeleteSegments.Reason for segments that have exceeded the table's retention period.
 const ReasonRetention = "retention"
+
+// ReasonRetired is the DeleteSegments.Reason for dropping retired segments. Such a command skips a segment that is
+// not retired by the time it is applied, for example because its replacement has been reverted.
+const ReasonRetired = "retired"

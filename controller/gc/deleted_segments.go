@@ -106,7 +106,7 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 	}
 	for id, names := range byTable {
 		for part := range slices.Chunk(names, maxSegmentsPerCommand) {
-			cmd := &pb.DeleteSegments{TableId: id, Segments: part, Reason: "replaced"}
+			cmd := &pb.DeleteSegments{TableId: id, Segments: part, Reason: clusterstate.ReasonRetired}
 			if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 				return err
 			}

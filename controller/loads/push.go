@@ -327,7 +327,7 @@ func (mgr *Manager) clearName(ctx context.Context, tab *pb.Table, name string) e
 		return nil
 	}
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
-		TableId: tab.Id, Segments: []string{name}, Reason: "uploaded again",
+		TableId: tab.Id, Segments: []string{name}, Reason: clusterstate.ReasonRetired,
 	}}})
 	return err
 }

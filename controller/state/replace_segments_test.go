@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
@@ -78,6 +79,27 @@ func TestRevertAfterDeleteIsRejected(t *testing.T) {
 	m.must(commitOf(l.Id, 1))
 	m.must(deleteRows(id, "new", 0, 0))
 	m.rejected(api.ErrConflict, "updated or deleted", &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id}}})
+}
+
+// The collector selects retired segments from a state that may precede a revert.
+func TestDropOfRetiredSegmentsSparesRevertedOnes(t *testing.T) {
+	m, id := offline(t)
+	replace := func(name string, old ...string) *pb.Load {
+		l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{
+			TableId: id, Key: name, Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{name}, Replaces: old,
+		}}})
+		m.must(stage(l.Id, name, 1))
+		m.must(commitOf(l.Id, 1))
+		return l
+	}
+	replace("old")
+	m.must(&pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: replace("new", "old").Id}}})
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
+		TableId: id, Segments: []string{"old", "new"}, Reason: clusterstate.ReasonRetired,
+	}}})
+	if m.st.Segment("old") == nil || m.st.Segment("new") != nil {
+		t.Errorf("old is %v and new is %v, want only the old segment", m.st.Segment("old"), m.st.Segment("new"))
+	}
 }
 
 // A replacement without new segments leaves nothing visible that a later removal would retire.

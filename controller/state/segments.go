@@ -100,7 +100,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)
-		if seg == nil || seg.TableId != c.TableId {
+		if seg == nil || seg.TableId != c.TableId || c.Reason == clusterstate.ReasonRetired && seg.RetiredMicros == 0 {
 			continue
 		}
 		if c.Retain && !c.Lost && seg.RetiredMicros != 0 {

@@ -155,7 +155,7 @@ func (c *Controller) routes() []httpapi.Route {
 			RenameColumns: cfg.RenameColumns, Suggest: cfg.Suggest,
 		}).Routes(),
 		(&segmentapi.Handlers{
-			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
+			Cluster: c.cluster, GC: c.gc, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
 			Resolve: resolve, Log: c.log, Now: cfg.Now, DeepStore: cfg.DeepStore,
 		}).Routes(),
 		(&ingestapi.Handlers{

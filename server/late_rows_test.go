@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -71,23 +72,39 @@ func testLateRowsStayHiddenAfterRestart(t *testing.T, how string, down bool) {
 	c.awaitTotal(2, 1010)
 }
 
-// The warning of a deletion says when rows with the deleted keys are accepted again.
-func TestDeletedKeysAreForgottenWithTheirSegment(t *testing.T) {
-	testutil.VirtualTime(t, func(t *testing.T) {
-		c := startKeyed(t, 1, 2, `"dedupConfig":{"dedupEnabled":true}`)[0]
-		c.stream.Add(0, `{"user":"a","n":1}`, `{"user":"b","n":1}`)
-		c.awaitDurable(1)
-		oldest := c.srv.View().State().TableByName("events").Sorted()[0]
-		r, w := httptest.NewRequest("DELETE", "/segments/events/"+oldest.Name, nil), httptest.NewRecorder()
-		r.SetBasicAuth("admin", "x")
-		if c.ctl.Handler().ServeHTTP(w, r); !strings.Contains(w.Body.String(), "snapshot_retention from 15m") {
-			t.Errorf("got %d %s, want a warning", w.Code, w.Body)
-		}
-		c.call("POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"0s"}`))
-		eventually(t, "the segment is dropped", func() bool { return c.srv.View().State().Segment(oldest.TableId, oldest.Name) == nil })
-		c.stream.Add(0, `{"user":"a","n":10}`)
-		c.awaitTotal(1, 10)
-	})
+func TestDeletedKeysAreAcceptedAgain(t *testing.T) {
+	for name, how := range map[string]string{"upsert": keyedFull, "dedup": `"dedupConfig":{"dedupEnabled":true}`} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := startKeyed(t, 1, 2, how)[0]
+				deleteOldest := func() (response string) {
+					oldest := c.srv.View().State().TableByName("events").Sorted()[0]
+					r, w := httptest.NewRequest("DELETE", "/segments/events/"+oldest.Name, nil), httptest.NewRecorder()
+					r.SetBasicAuth("admin", "x")
+					if c.ctl.Handler().ServeHTTP(w, r); w.Code != http.StatusOK {
+						t.Fatalf("got %d %s", w.Code, w.Body)
+					}
+					return w.Body.String()
+				}
+				c.stream.Add(0, `{"user":"a","n":1,"at":10}`, `{"user":"b","n":1,"at":10}`)
+				c.awaitDurable(1)
+				c.stream.Add(0, `{"user":"b","n":1000,"at":5}`, `{"user":"c","n":100,"at":5}`) // b is late, and stays so
+				c.awaitDurable(2)
+				if response := deleteOldest(); strings.Contains(response, "forgotten") {
+					t.Errorf("got %s, want no warning", response)
+				}
+				c.stream.Add(0, `{"user":"a","n":10,"at":5}`)
+				c.awaitTotal(2, 110)
+				c.restart()
+				c.awaitTotal(2, 110)
+
+				c.srv.Close()
+				if response := deleteOldest(); !strings.Contains(response, "not all servers have forgotten") {
+					t.Errorf("got %s while the server is down, want a warning", response)
+				}
+			})
+		})
+	}
 }
 
 // Replicas forget the keys of a deleted segment at different rows, so one can accept a row that another records as late.

@@ -2,7 +2,7 @@ package gc
 
 import (
 	"context"
-	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 // PruneDeleted removes the tombstones of deleted segments once their servers have processed the
@@ -67,14 +68,43 @@ func snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 	return settings.Duration(st, settings.SnapshotRetention, settings.DefaultSnapshotRetention)
 }
 
-// RememberedKeysWarning returns a warning for an operator who has deleted segments of a table with a key index, and nil
-// for other tables. Servers forget the keys only when DropRetired has dropped the segments.
-func RememberedKeysWarning(st *state.State, tab *pb.Table) []string {
-	if def, err := clusterstate.DecodeTable(tab); err != nil || !def.Model().HasKeyIndex() {
-		return nil
+const (
+	forgetKeysTimeout      = 20 * time.Second
+	forgetKeysPollInterval = 500 * time.Millisecond
+)
+
+// ForgetDeletedKeys completes the deletion of segments by an operator, which was applied at the log index deleted. An
+// upsert or dedup table ignores rows with their keys until they have been dropped, so ForgetDeletedKeys drops them and
+// waits for the servers. It returns false if that takes too long, in which case the leader drops the segments later.
+func (c *Collector) ForgetDeletedKeys(ctx context.Context, tableID uint32, deleted uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, forgetKeysTimeout)
+	defer cancel()
+	st, servers := c.Cluster.State(), map[string]bool{}
+	if !st.HasKeyIndex(tableID) {
+		return true
 	}
-	return []string{fmt.Sprintf("new rows with the deleted keys can be ignored as duplicate or late while system.segments lists the segments as RETIRED: "+
-		"wait before you send such rows, or lower the table's snapshot_retention from %v", snapshotRetention(st, tab))}
+	for ; ; st = c.Cluster.State() {
+		dropped := true
+		for seg := range st.RetiredSegments() {
+			if seg.TableId == tableID && seg.RetiredIndex <= deleted {
+				dropped = false
+				for _, id := range seg.Replicas {
+					servers[id] = true
+				}
+			}
+		}
+		if dropped {
+			break
+		}
+		if !retry.Sleep(ctx, forgetKeysPollInterval) || c.DropRetired(ctx) != nil {
+			return false
+		}
+	}
+	for len(servers) > 0 && retry.Sleep(ctx, forgetKeysPollInterval) {
+		observed := c.Liveness.Observe(ctx)
+		maps.DeleteFunc(servers, func(id string, _ bool) bool { return observed[id].Heartbeat.GetAppliedIndex() >= st.Index })
+	}
+	return len(servers) == 0
 }
 
 // purgedRetention is how long files with purged rows are retained for running queries.
@@ -82,12 +112,14 @@ const purgedRetention = time.Minute
 
 // DropRetired drops the segments that were replaced, truncated or deleted longer ago
 // than the table's snapshot retention period, unless the rebuild of a later segment or of a key index may need them.
+// In a table with a key index, it does not wait for that period if the segment's snapshots have already expired.
 func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
 	// oldest maps a table ID to a cutoff in Unix microseconds. Segments that were retired up to
 	// that time are past the table's snapshot retention.
 	oldest := map[uint32]int64{}
 	needed := map[uint32]map[uint32]uint64{} // rebuildNeeds by table ID
+	expired := map[uint32]uint64{}           // the log index of the oldest snapshot, by table ID
 	byTable := map[uint32][]string{}
 	late := newLateRowCheck(st, c.Liveness.Observe(ctx))
 	for seg := range st.RetiredSegments() {
@@ -97,10 +129,14 @@ func (c *Collector) DropRetired(ctx context.Context) error {
 				keep = min(keep, purgedRetention)
 			} else {
 				needed[seg.TableId] = rebuildNeeds(st, st.Table(seg.TableId))
+				if st.HasKeyIndex(seg.TableId) {
+					expired[seg.TableId] = st.History(seg.TableId).GetFromIndex()
+				}
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
-		if seg.RetiredMicros <= oldest[seg.TableId] && seg.Sequence >= needed[seg.TableId][seg.Partition] && !late.needs(seg) {
+		unreadable := seg.RetiredMicros <= oldest[seg.TableId] || seg.RetiredIndex <= expired[seg.TableId]
+		if unreadable && seg.Sequence >= needed[seg.TableId][seg.Partition] && !late.needs(seg) {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}

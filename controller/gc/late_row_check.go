@@ -41,8 +41,7 @@ func (c *lateRowCheck) needs(seg *pb.Segment) bool {
 // firstVisibleKeyedRow returns the first sequence number of a partition's oldest visible segment, or 0 if the
 // partition cannot have out-of-order rows.
 func (c *lateRowCheck) firstVisibleKeyedRow(id partitionID) uint64 {
-	def, err := clusterstate.DecodeTable(c.st.Table(id.table))
-	if err != nil || !def.Model().HasKeyIndex() {
+	if !c.st.HasKeyIndex(id.table) {
 		return 0
 	}
 	for seg := range c.st.PartitionSegments(id.table, id.partition) {

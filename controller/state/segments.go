@@ -97,6 +97,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, err
 		}
 	}
+	hasKeyIndex := t.HasKeyIndex(c.TableId)
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)
@@ -127,7 +128,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(missing), Reason: c.Reason,
 			})
 			// The lost rows must stop hiding other rows of their keys, as they do in an index that is built from now on.
-			if def, err := clusterstate.DecodeTable(t.Table(c.TableId)); err == nil && def.Model().HasKeyIndex() && clusterstate.Visible(seg) {
+			if hasKeyIndex && clusterstate.Visible(seg) {
 				t.notePurged([]*pb.Segment{seg})
 			}
 		}
@@ -143,6 +144,10 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		gone = append(gone, seg)
 		if c.Retain && !c.Lost && seg.RetiredMicros == 0 {
 			t.retire(seg)
+			if c.Reason != clusterstate.ReasonRetention && hasKeyIndex {
+				// The key index serves snapshots too. While one could read the segment, its rows would supersede new ones.
+				t.expireSnapshots(c.TableId)
+			}
 			continue
 		}
 		t.noteMovedRows(seg)
@@ -150,6 +155,16 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	}
 	t.clampBoundary(c.TableId, gone)
 	return nil, nil
+}
+
+// HasKeyIndex reports whether a table exists and is an upsert or dedup table. It decodes the table's definition.
+func (s *State) HasKeyIndex(tableID uint32) bool {
+	tab := s.Table(tableID)
+	if tab == nil {
+		return false
+	}
+	def, err := clusterstate.DecodeTable(tab)
+	return err == nil && def.Model().HasKeyIndex()
 }
 
 // checkNotRewritten rejects the deletion of a segment that a task, such as a merge, has replaced since the operator

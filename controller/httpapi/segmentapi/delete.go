@@ -108,7 +108,7 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	} else if err := gc.CheckOldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
 		return nil, err
 	}
-	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
+	warnings, err := h.applyDeletion(r.Context(), del)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,17 @@ func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 		return httpapi.Changed(fmt.Sprintf("Segment %s deleted: table %s has lost all %d rows of the segment; see system.ingestion_gaps",
 			s.Name, tab.Name, clusterstate.LiveRowCount(s)), nil), nil
 	}
-	return httpapi.Changed("Segment "+s.Name+" deleted", gc.RememberedKeysWarning(h.Cluster.State(), tab)), nil
+	return httpapi.Changed("Segment "+s.Name+" deleted", warnings), nil
+}
+
+// applyDeletion deletes segments, and waits until rows with their keys are accepted again.
+func (h *Handlers) applyDeletion(ctx context.Context, del *pb.DeleteSegments) (warnings []string, _ error) {
+	res, err := h.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
+	if err != nil || del.Lost || h.GC.ForgetDeletedKeys(ctx, del.TableId, res.Index) {
+		return nil, err
+	}
+	return []string{"not all servers have forgotten the deleted keys yet: before you send rows with those keys, " +
+		"wait until system.segments no longer lists the segments, or the rows can be ignored as duplicate or late"}, nil
 }
 
 // deleteByTime deletes the sealed segments that are entirely within a time range. It requires a
@@ -177,10 +187,10 @@ func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) 
 		return nil, err
 	}
 	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Retain: true}
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
+	warnings, err := h.applyDeletion(r.Context(), del)
+	if err != nil {
 		return nil, err
 	}
 	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
-	warnings := gc.RememberedKeysWarning(h.Cluster.State(), tab)
 	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), warnings), nil
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
@@ -20,6 +21,7 @@ import (
 // Set its exported fields before use; options are documented in controller.Config.
 type Handlers struct {
 	Cluster  *proposer.Proposer
+	GC       *gc.Collector
 	Liveness *members.Tracker
 	Proxy    *proxy.Client
 	Reporter *status.Reporter

@@ -221,6 +221,9 @@ func (b *Broker) dropAbandonedTables() {
 			cmds = append(cmds, ddl.DropTable(t.Name)...)
 		}
 	}
+	for _, cmd := range cmds {
+		cmd.MissingOk = true // the leader drops such tables too if this broker was down for long
+	}
 	for len(cmds) > 0 {
 		_, err := b.cfg.Controller.ApplyDDL(b.ctx, &pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: cmds})
 		if err == nil || b.ctx.Err() != nil {

@@ -118,6 +118,51 @@ func TestCanceledPendingTableIsDropped(t *testing.T) {
 	})
 }
 
+// abandonedTables is a controller whose watch lists two uncommitted tables of Broker_1. The leader has since dropped one.
+type abandonedTables struct {
+	api.Controller
+	dropped []string
+}
+
+func (*abandonedTables) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
+	changes := []*pb.Change{tableChange(1, "gone~1"), tableChange(2, "left~2")}
+	for _, c := range changes {
+		c.GetTable().Pending = &pb.PendingTable{Broker: "Broker_1"}
+	}
+	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true, Changes: changes})
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (c *abandonedTables) ApplyDDL(_ context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	var names []string
+	for _, cmd := range r.Commands {
+		if name := cmd.GetDeleteTable().GetName(); name == "gone~1" && !cmd.MissingOk {
+			return nil, api.ErrNotFound
+		} else if name == "left~2" {
+			names = append(names, name)
+		}
+	}
+	c.dropped = append(c.dropped, names...)
+	return &pb.ApplyDDLResponse{}, nil
+}
+
+func TestAbandonedTableIsDroppedAlthoughAnotherIsGone(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		c, log := &abandonedTables{}, slog.New(slog.DiscardHandler)
+		b := &Broker{
+			ctx: ctx, started: time.Now(), view: clusterview.New("Broker_1", log),
+			cfg: Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: c, Logger: log},
+		}
+		go b.view.Run(ctx, c)
+		if b.dropAbandonedTables(); !slices.Equal(c.dropped, []string{"left~2"}) {
+			t.Errorf("dropped %q, want the remaining table", c.dropped)
+		}
+	})
+}
+
 // Only a request that has reached the controllers has an unknown outcome.
 func TestDDLRequestsOfOneUserTakeTurns(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
@@ -162,23 +207,24 @@ func TestWaitForDDLSlotCanBeRetried(t *testing.T) {
 	})
 }
 
+func tableChange(id uint32, name string) *pb.Change {
+	return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
+		Id: id, Name: name, Type: "OFFLINE", Version: 1, SchemaVersion: 1,
+		ConfigJson: fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE"}`, name),
+		Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
+	}}}
+}
+
 func TestUncommittedTableHidesTableThatTookItsName(t *testing.T) {
-	table := func(id uint32, name string) *pb.Change {
-		return &pb.Change{Entity: &pb.Change_Table{Table: &pb.Table{
-			Id: id, Name: name, Type: "OFFLINE", Version: 1, SchemaVersion: 1,
-			ConfigJson: fmt.Appendf(nil, `{"tableName":%q,"tableType":"OFFLINE"}`, name),
-			Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
-		}}}
-	}
-	committed := (&clusterview.State{Tables: map[uint32]*clusterview.Table{}}).With([]*pb.Change{table(1, "own"), table(2, "other")})
+	committed := (&clusterview.State{Tables: map[uint32]*clusterview.Table{}}).With([]*pb.Change{tableChange(1, "own"), tableChange(2, "other")})
 	for name, c := range map[string]struct {
 		changes []*pb.Change
 		want    []uint32
 	}{
-		"renamed": {[]*pb.Change{table(1, "other")}, []uint32{1}},
-		"created": {[]*pb.Change{table(3, "other")}, []uint32{1, 3}},
-		"swapped": {[]*pb.Change{table(1, "other"), table(2, "own")}, []uint32{1, 2}},
-		"altered": {[]*pb.Change{table(1, "own")}, []uint32{1, 2}},
+		"renamed": {[]*pb.Change{tableChange(1, "other")}, []uint32{1}},
+		"created": {[]*pb.Change{tableChange(3, "other")}, []uint32{1, 3}},
+		"swapped": {[]*pb.Change{tableChange(1, "other"), tableChange(2, "own")}, []uint32{1, 2}},
+		"altered": {[]*pb.Change{tableChange(1, "own")}, []uint32{1, 2}},
 	} {
 		var got []uint32
 		for _, tab := range overlaidTables(committed, clusterview.NewOverlay(c.changes, clusterview.Overlay{})) {

@@ -59,7 +59,7 @@ func (l Limits) checkSize(bytes int64) error {
 
 // These are the numbers of rows between two checks.
 const (
-	slowStep    = 32      // see hasSlowRows
+	slowStep    = 32      // see hasSlowRows and mergesSketches
 	decimalStep = 1 << 10 // once a state holds a wide value, each addition to it is slow
 	fastStep    = 1 << 16
 )
@@ -70,9 +70,21 @@ func hasSlowRows(v *column.Vector) bool {
 	return v.Wide() || kernel.IsStructured(schema.Type{ID: v.Type.ID})
 }
 
-// rowsPerCheck returns the number of rows of vectors that an accumulator may take at a time.
-func rowsPerCheck(vectors []*column.Vector) int {
+// mergesSketches reports whether acc reads vectors as serialized sketches. A few bytes can declare a sketch of a megabyte.
+func mergesSketches(acc accum.Accumulator, vectors []*column.Vector) bool {
+	if a, ok := acc.(*elements); ok {
+		acc = a.Accumulator
+	}
+	_, ok := acc.(*rawSketches)
+	return ok && len(vectors) > 0 && vectors[0].Type == schema.Bytea
+}
+
+// rowsPerCheck returns the number of rows of vectors that acc may take at a time.
+func rowsPerCheck(acc accum.Accumulator, vectors []*column.Vector) int {
 	step := min(fn.WideBytes/max(fn.ConstantBytes(vectors), 1), fastStep) // a constant is read, or even copied, for each row
+	if mergesSketches(acc, vectors) {
+		step = min(step, slowStep)
+	}
 	for _, v := range vectors {
 		if hasSlowRows(v) {
 			step = min(step, slowStep)
@@ -83,38 +95,56 @@ func rowsPerCheck(vectors []*column.Vector) int {
 	return max(step, 1)
 }
 
-// Update is like acc.Update, but stops within a slow batch if check returns an error.
-func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, check func() error) error {
+// Update is like acc.Update, but observes limits within a batch that is slow, or that can make acc grow by far more than
+// the size of the batch. The caller reserves the size of acc afterwards.
+func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, limits Limits) error {
 	update := acc.Update
 	if a, ok := acc.(*elements); ok { // one row can have millions of values
-		update = func(groups []uint32, n int, args []*column.Vector) error { return a.update(groups, n, args[0], check) }
+		update = func(groups []uint32, n int, args []*column.Vector) error { return a.update(groups, n, args[0], limits) }
 	}
-	if step := rowsPerCheck(args); n >= step || step <= slowStep {
-		return inSlices(update, groups, n, args, step, check)
+	if step := rowsPerCheck(acc, args); n >= step || step <= slowStep {
+		return inSlices(acc, update, groups, n, args, step, limits)
 	}
 	return update(groups, n, args)
 }
 
-// Merge is like acc.Merge, but stops within a slow batch if check returns an error.
-func Merge(acc accum.Accumulator, groups []uint32, n int, states []*column.Vector, check func() error) error {
+// Merge is to acc.Merge what Update is to acc.Update.
+func Merge(acc accum.Accumulator, groups []uint32, n int, states []*column.Vector, limits Limits) error {
 	bytes := 0
 	for _, v := range states {
 		bytes += v.DataBytes()
 	}
-	if step := min(rowsPerCheck(states), 1+n*fn.WideBytes/max(bytes, 1)); n > step {
-		return inSlices(acc.Merge, groups, n, states, step, check)
+	if step := min(rowsPerCheck(acc, states), 1+n*fn.WideBytes/max(bytes, 1)); n > step {
+		return inSlices(acc, acc.Merge, groups, n, states, step, limits)
 	}
 	return acc.Merge(groups, n, states)
 }
 
-// inSlices passes step rows at a time to fold, and calls check after each slice.
-func inSlices(fold func([]uint32, int, []*column.Vector) error, groups []uint32, n int, vectors []*column.Vector, step int, check func() error) error {
+// inSlices passes step rows at a time to fold, which adds them to acc, and checks for cancellation after each slice.
+//
+// The memory of a batch normally bounds what acc copies from it. That does not hold for a wide constant or for sketches,
+// so inSlices then reserves the growth of acc before each slice.
+func inSlices(
+	acc accum.Accumulator, fold func([]uint32, int, []*column.Vector) error, groups []uint32, n int, vectors []*column.Vector, step int, limits Limits,
+) error {
+	constant, before := fn.ConstantBytes(vectors), int64(0)
+	expands := limits.Memory != nil && (n*constant > fn.WideBytes || mergesSketches(acc, vectors))
+	if expands {
+		before = acc.Bytes()
+	}
+	growth := resource.Reservation{Account: limits.Memory}
+	defer func() { limits.Memory.Release(growth.Held()) }()
 	for from := 0; from < n; from += step {
 		rows, ids := (&column.Batch{N: n, Cols: vectors}).Slice(from, min(from+step, n)), groups
 		if groups != nil {
 			ids = groups[from : from+rows.N]
 		}
-		if err := cmp.Or(fold(ids, rows.N, rows.Cols), check()); err != nil {
+		if expands {
+			if err := growth.Set(max(acc.Bytes()-before, 0) + accum.Growth(acc, 0, 0, rows.N) + int64(rows.N*constant)); err != nil {
+				return err
+			}
+		}
+		if err := cmp.Or(fold(ids, rows.N, rows.Cols), limits.check()); err != nil {
 			return err
 		}
 	}

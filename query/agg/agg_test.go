@@ -415,7 +415,6 @@ func mergeInto(t *testing.T, s *Spec, dst, src accum.Accumulator, groups int) {
 func TestSlicesEqualWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	const groups, rows, step = 7, 50, 3
-	noCheck := func() error { return nil }
 	for _, s := range allSpecs(t) {
 		var args, states []*column.Vector
 		for _, typ := range s.Args {
@@ -432,8 +431,8 @@ func TestSlicesEqualWhole(t *testing.T) {
 		for _, acc := range []accum.Accumulator{whole, updated, merged} {
 			acc.Grow(groups)
 		}
-		err := errors.Join(whole.Update(gids, rows, args), inSlices(updated.Update, gids, rows, args, step, noCheck),
-			whole.State(0, groups, states), inSlices(merged.Merge, gids[:groups], groups, states, step, noCheck))
+		err := errors.Join(whole.Update(gids, rows, args), inSlices(updated, updated.Update, gids, rows, args, step, Limits{}),
+			whole.State(0, groups, states), inSlices(merged, merged.Merge, gids[:groups], groups, states, step, Limits{}))
 		if err != nil {
 			t.Fatalf("%s%v: %v", s.Name, s.Args, err)
 		}

@@ -46,21 +46,29 @@ func (b *bounded) Grow(n int) {
 }
 
 func (b *bounded) Update(groups []uint32, n int, args []*column.Vector) error {
-	return b.inSteps(groups, n, args, func(groups []uint32, n int, args []*column.Vector) error {
-		return Update(b.Accumulator, groups, n, args, func() error { return b.check(0) })
-	})
+	return b.inSteps(groups, n, args, Update)
 }
 
 func (b *bounded) Merge(groups []uint32, n int, states []*column.Vector) error {
-	return b.inSteps(groups, n, states, b.Accumulator.Merge)
+	return b.inSteps(groups, n, states, Merge)
 }
 
-// inSteps passes the rows to add. groups must not be nil.
-func (b *bounded) inSteps(groups []uint32, n int, cols []*column.Vector, add func([]uint32, int, []*column.Vector) error) (err error) {
+// inSteps passes the rows to add, which is Update or Merge. groups must not be nil.
+func (b *bounded) inSteps(
+	groups []uint32, n int, cols []*column.Vector, add func(accum.Accumulator, []uint32, int, []*column.Vector, Limits) error,
+) (err error) {
 	defer sqlerr.RecoverAbort(&err)
+	limits := Limits{Check: func() error {
+		b.err = cmp.Or(b.err, b.check(b.Bytes()))
+		return b.err
+	}}
 	for from := 0; from < n && b.err == nil; {
+		// Earlier rows may have allocated nothing, for example because they were NULL.
+		for oneRow := accum.Growth(b.Accumulator, 0, 0, 1); b.step > minStep && accum.Growth(b.Accumulator, 0, 0, b.step) > oneRow+stepBytes; {
+			b.step /= 2
+		}
 		rows, before := (&column.Batch{N: n, Cols: cols}).Slice(from, min(from+b.step, n)), b.Bytes()
-		if err := add(groups[from:from+rows.N], rows.N, rows.Cols); err != nil {
+		if err := add(b.Accumulator, groups[from:from+rows.N], rows.N, rows.Cols, limits); err != nil {
 			return err
 		}
 		after := b.Bytes()

@@ -227,7 +227,7 @@ func (s *Spec) OverArray(params []schema.Type) *fn.Func {
 		}
 		acc, elements := spec.New(), c.List(0, i)
 		acc.Grow(1)
-		if err := Update(acc, nil, elements.N, []*column.Vector{elements}, c.Ctx.Canceled); err != nil {
+		if err := Update(acc, nil, elements.N, []*column.Vector{elements}, Limits{Check: c.Ctx.Canceled, Memory: c.Ctx.Account()}); err != nil {
 			return err
 		}
 		return acc.Final(0, 1, c.Out)

@@ -148,25 +148,25 @@ func (a *elements) Entries() int {
 }
 
 func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {
-	return a.update(groups, n, args[0], Limits{}.check)
+	return a.update(groups, n, args[0], Limits{})
 }
 
-// update stops within a long list if check returns an error.
-func (a *elements) update(groups []uint32, n int, lists *column.Vector, check func() error) error {
+// update observes limits within a long list.
+func (a *elements) update(groups []uint32, n int, lists *column.Vector, limits Limits) error {
 	v, from := flat(lists), 0
 	for i := 0; i < n && len(v.Nulls) > 0; i++ {
 		if v.IsNull(i) && v.Offsets[i] != v.Offsets[i+1] { // skip elements stored under a NULL list
-			if err := a.fold(groups, v, from, i, check); err != nil {
+			if err := a.fold(groups, v, from, i, limits); err != nil {
 				return err
 			}
 			from = i + 1
 		}
 	}
-	return a.fold(groups, v, from, n, check)
+	return a.fold(groups, v, from, n, limits)
 }
 
 // fold passes the list elements of rows [from, to) to the wrapped accumulator, at most fastStep at a time.
-func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, check func() error) error {
+func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, limits Limits) error {
 	if from == to {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, check f
 			a.groups = ids
 		}
 		elems := v.Elems.Slice(int(at), int(stop))
-		if err := cmp.Or(Update(a.Accumulator, ids, elems.N, []*column.Vector{elems}, check), check()); err != nil {
+		if err := cmp.Or(Update(a.Accumulator, ids, elems.N, []*column.Vector{elems}, limits), limits.check()); err != nil {
 			return err
 		}
 		at = stop

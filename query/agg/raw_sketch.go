@@ -285,7 +285,8 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // These constants limit the memory used by merging serialized sketches. A sketch can grow to the
 // size declared by an input sketch, so a few input bytes can cost a megabyte per group, which
 // Growth cannot predict. A batch is rejected if it exceeds the prediction by more than
-// growthSlackBytes plus maxExpansion times its input size.
+// growthSlackBytes plus maxExpansion times its input size. This protects callers that
+// bypass the functions Update and Merge, which apply the real limit.
 const growthSlackBytes, maxExpansion = 256 << 20, 128
 
 var errTooLarge = errors.New("merging the input sketches needs too much memory; reduce the sketch size parameter of the aggregate")
@@ -293,7 +294,7 @@ var errTooLarge = errors.New("merging the input sketches needs too much memory; 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)
 	if encoded {
-		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + growthSlackBytes + maxExpansion*int64(len(v.Data))
+		most = a.bytes + int64(n)*a.open(a.spec.Params).Bytes() + growthSlackBytes + maxExpansion*int64(v.DataBytes())
 	}
 	for i := range n {
 		if v.IsNull(i) || encoded && len(v.Bytes(i)) == 0 {

@@ -124,10 +124,10 @@ func (m *Merger) mergeStates(b *column.Batch) error {
 	for i, acc := range m.accs {
 		n := len(m.specs[i].StateTypes())
 		var refusal error
-		err := agg.Merge(acc, m.gids, b.N, b.Cols[at:at+n], func() error {
+		err := agg.Merge(acc, m.gids, b.N, b.Cols[at:at+n], agg.Limits{Check: func() error {
 			refusal = m.reportSize(size + acc.Bytes())
 			return refusal
-		})
+		}})
 		if refusal != nil {
 			return refusal
 		} else if err != nil {

@@ -171,9 +171,9 @@ func (g *grouping) update(i int, in aggInput, n int) error {
 		for k, v := range in.vecs {
 			in.vecs[k] = v.Flatten()
 		}
-		return agg.Merge(g.accs[i], ids, n, in.vecs, g.a.rt.Check)
+		return agg.Merge(g.accs[i], ids, n, in.vecs, g.a.rt.aggLimits())
 	}
-	return agg.Update(g.accs[i], ids, n, in.vecs, g.a.rt.Check)
+	return agg.Update(g.accs[i], ids, n, in.vecs, g.a.rt.aggLimits())
 }
 
 // columns selects this set's keys from all grouping columns.

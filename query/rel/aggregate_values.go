@@ -63,7 +63,7 @@ func (s *spillingAccumulator) Entries() int { return s.values.Entries() }
 
 // Update implements accum.Accumulator.
 func (s *spillingAccumulator) Update(groups []uint32, n int, args []*column.Vector) error {
-	return s.add(n, func() error { return agg.Update(s.Accumulator, groups, n, args, s.rt.Check) })
+	return s.add(n, func() error { return agg.Update(s.Accumulator, groups, n, args, s.rt.aggLimits()) })
 }
 
 // Merge implements accum.Accumulator.
@@ -170,7 +170,7 @@ func (rt *queryRuntime) aggregateRows(spec *agg.Spec, rows operator, n int, dst 
 		for _, id := range b.Cols[0].Int64s[:b.N] {
 			groups = append(groups, uint32(id))
 		}
-		if err := agg.Update(acc, groups, b.N, b.Cols[1:1+len(spec.Args)], rt.Check); err != nil {
+		if err := agg.Update(acc, groups, b.N, b.Cols[1:1+len(spec.Args)], rt.aggLimits()); err != nil {
 			return err
 		}
 		grown := acc.Bytes() - held

@@ -321,7 +321,7 @@ func (w *windowStream) partition(in *column.Batch, peers []uint32, samePeers, wh
 		case streamedRunning:
 			v, err = c.running(peers, w.rt.aggLimits())
 		default:
-			err = c.fold(from, to, w.rt.Check)
+			err = c.fold(from, to, w.rt.aggLimits())
 		}
 		if err == nil && c.acc != nil {
 			err = c.hold(w.rt, c.acc.Bytes())

@@ -49,7 +49,7 @@ func (c *streamedCall) running(peers []uint32, limits agg.Limits) (*column.Vecto
 		if c.node.Frame.Mode != window.RowsMode {
 			next = peers[i]
 		}
-		if err := c.fold(int(from), int(next), limits.Check); err != nil {
+		if err := c.fold(int(from), int(next), limits); err != nil {
 			return nil, err
 		}
 		if err := c.node.Agg.Spec.Final(c.acc, 0, 1, out, limits); err != nil {
@@ -63,7 +63,7 @@ func (c *streamedCall) running(peers []uint32, limits agg.Limits) (*column.Vecto
 }
 
 // fold updates the accumulator with the rows in [from, to) that satisfy FILTER.
-func (c *streamedCall) fold(from, to int, check func() error) error {
+func (c *streamedCall) fold(from, to int, limits agg.Limits) error {
 	args, n := make([]*column.Vector, len(c.in)), to-from
 	for i, v := range c.in {
 		args[i] = v.Slice(from, to)
@@ -85,7 +85,7 @@ func (c *streamedCall) fold(from, to int, check func() error) error {
 	if c.how == streamedTotal {
 		groups = make([]uint32, n) // a bounded accumulator does not accept nil
 	}
-	return agg.Update(c.acc, groups, n, args, check)
+	return agg.Update(c.acc, groups, n, args, limits)
 }
 
 // hold sets the memory that is reserved for c to n bytes.

@@ -87,5 +87,5 @@ func (c *windowCall) accumulate(w *windows, acc accum.Accumulator, in *column.Ba
 			kernel.Gather(v, rows, args[i])
 		}
 	}
-	return agg.Update(acc, groups, n, args, w.rt.Check)
+	return agg.Update(acc, groups, n, args, w.rt.aggLimits())
 }

@@ -107,7 +107,7 @@ func (fa *frameAggregator) all() error {
 		acc := fa.Agg.New()
 		acc.Grow(to - from)
 		if len(fa.part.rows) > 0 {
-			if err := agg.Update(acc, fa.part.groups, len(fa.part.rows), fa.part.take(fa.args), fa.limits.Check); err != nil {
+			if err := agg.Update(acc, fa.part.groups, len(fa.part.rows), fa.part.take(fa.args), fa.aggLimits()); err != nil {
 				return err
 			}
 		}
@@ -138,7 +138,7 @@ func (fa *frameAggregator) growing() error {
 			for k, v := range fa.args {
 				vecs[k] = v.Slice(int(at), int(s.hi[i]))
 			}
-			if err := agg.Update(acc, nil, n, vecs, fa.limits.Check); err != nil {
+			if err := agg.Update(acc, nil, n, vecs, fa.aggLimits()); err != nil {
 				return err
 			}
 			at = s.hi[i]

@@ -33,7 +33,7 @@ func (fa *frameAggregator) segmentTree() error {
 		acc := fa.Agg.New()
 		acc.Grow(to - from)
 		if s := &parts[0]; len(s.rows) > 0 {
-			if err := agg.Update(acc, s.groups, len(s.rows), s.take(fa.args), fa.limits.Check); err != nil {
+			if err := agg.Update(acc, s.groups, len(s.rows), s.take(fa.args), fa.aggLimits()); err != nil {
 				return err
 			}
 		}
@@ -56,7 +56,7 @@ func (fa *frameAggregator) segmentTree() error {
 
 // merge merges states into acc. One state can hold all values of the partition.
 func (fa *frameAggregator) merge(acc accum.Accumulator, groups []uint32, states []*column.Vector) error {
-	return agg.Merge(acc, groups, len(groups), states, func() error { return fa.checkLimits(acc) })
+	return agg.Merge(acc, groups, len(groups), states, agg.Limits{Check: func() error { return fa.checkLimits(acc) }})
 }
 
 // cover adds the tree nodes that exactly cover [lo, hi) to parts, which has one entry per level.
@@ -99,7 +99,7 @@ func (fa *frameAggregator) appendNodes(level, children *column.Batch, areStates 
 	if acc.Grow(blocks); areStates {
 		err = fa.merge(acc, groups, children.Cols)
 	} else {
-		err = agg.Update(acc, groups, children.N, children.Cols, fa.limits.Check)
+		err = agg.Update(acc, groups, children.N, children.Cols, fa.aggLimits())
 	}
 	if err := cmp.Or(err, fa.endStep(acc, blocks), fa.limits.CheckMemory(column.MemoryBytes(level.Cols))); err != nil {
 		return err

@@ -141,6 +141,10 @@ const (
 	wideValue = "(SELECT repeat('x', 30000000 + i) a FROM generate_series(1, 1) i OFFSET 0) s"
 )
 
+// expandingSketch is a short, sparse HLL++ sketch that depends on i. Those for an even and an odd i merge to a dense one of 1 MiB.
+const expandingSketch = "CASE WHEN mod(i, 2) = 0 THEN decode('fffffffe1415010102', 'hex') " +
+	"ELSE decode('fffffffe141601ff01' || repeat('808002', 255) || repeat('00', 2000), 'hex') END"
+
 // ExecutionShapes are short, but expensive to run.
 var ExecutionShapes = []Shape{
 	sized("record fields", 20_000_000, "SELECT record_field('(' || repeat(',', #) || ')', 0, 2000000000)"),
@@ -344,6 +348,8 @@ var ExecutionShapes = []Shape{
 		"SELECT count(h) FROM (SELECT histogram(DISTINCT i, 0, 1, 10000) h FROM generate_series(1, #) i GROUP BY i) s"),
 	repeated("empty sketches", 1600, "SET dialect = pinot; SELECT * FROM numbers a, LATERAL (SELECT %s FROM numbers WHERE n = a.n) s",
 		"distinctCountRawULL(n + #, 20) c#", ","),
+	sized("constant separator", 45_000_000, "SELECT length(string_agg('', repeat('x', #))) FROM numbers"),
+	sized("expanding sketches", 8000, "SET dialect = pinot; SELECT distinctCountHLLPlus("+expandingSketch+") FROM generate_series(1, #) i GROUP BY i - mod(i, 2)"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),
 	sized("advisory locks", 4096, "SELECT count(pg_try_advisory_lock_shared(i)) FROM generate_series(1, #) i"),
 	sized("lock waits", 1000, "SELECT count(pg_advisory_lock((random() * 1000)::int)) FROM generate_series(1, #)"),

@@ -212,6 +212,9 @@ var StoredShapes = []Shape{
 			"SELECT date_trunc('day', at) d, sum(length(md5(repeat('x', 3000000 + n)))) FROM t# GROUP BY 1", Then,
 		"ALTER TABLE t# SET (retention = '1 day')", Then),
 	sized("wide view states", 100_000, withView("200000", "SELECT k, max(repeat('x', # + n % 2)) FROM t GROUP BY k")),
+	sized("expanding sketches in a star-tree", 10_000, steps(`CREATE TABLE t (k int, b bytea) WITH (config = '{"tableIndexConfig": `+
+		`{"starTreeIndexConfigs": [{"dimensionsSplitOrder": ["k"], "functionColumnPairs": ["DISTINCTCOUNTHLLPLUS__b"]}]}}')`,
+		"INSERT INTO t SELECT i / 2, CASE WHEN i < 22000 THEN '' ELSE "+expandingSketch+" END FROM generate_series(0, 22000 + #) i", seal)),
 	sized("wide view keys", 50_000, withView("200000", "SELECT repeat('x', #) || (d ->> 'n') s, count(*) FROM t GROUP BY 1")),
 	repeated("view with many sketches", 200, withView("200000", "SELECT k, %s FROM t GROUP BY k"), "approx_count_distinct(n + #) c#", ","),
 	sized("view over a long default", 500_000, steps("CREATE TABLE t AS SELECT generate_series(1, 200000) n", "ALTER TABLE t ADD s text DEFAULT repeat('x', #)",

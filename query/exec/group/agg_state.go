@@ -21,6 +21,7 @@ type aggState struct {
 	// reserve charges an upcoming allocation to the query's memory budget, and fails if it does not
 	// fit.
 	reserve func(bytes int64) error
+	limits  agg.Limits
 	acc     accum.Accumulator
 	// retained is the largest number of groups that acc held before a Reset. Reset keeps their
 	// memory, so growing back to that size needs no new reservation.
@@ -55,6 +56,7 @@ type aggState struct {
 
 func newAggState(inp *input, call *Call, p *tablePlan) *aggState {
 	a := &aggState{inp: inp, call: call, acc: call.Call.Spec.New(), scaled: call.Call.Spec.AcceptsScaled(), vecs: make([]*column.Vector, len(call.Args))}
+	a.limits = agg.Limits{Check: inp.Ctx.Canceled, Memory: inp.Ctx.Account()}
 	a.fromTable = p.kind == tableSlots && call.Filter < 0 && call.Call.Spec.CountsRows()
 	if call.space != nil {
 		a.codes = newCodeCollector(&inp.Buf, call.space, call, p)
@@ -291,7 +293,7 @@ func (a *aggState) fold(r *scan.Reader, groups []uint32, c *scan.Chunk) error {
 		}
 		a.vecs[k] = v
 	}
-	return agg.Update(a.acc, groups, c.N, a.vecs, a.inp.Ctx.Canceled)
+	return agg.Update(a.acc, groups, c.N, a.vecs, a.limits)
 }
 
 // collect records the argument of each row of c in a.codes, as an integer code, instead of passing
@@ -428,7 +430,7 @@ func (a *aggState) foldValues(groups []uint32, v *column.Vector, fresh bool) err
 	if acc, ok := a.acc.(agg.Fresh); ok && fresh {
 		return acc.UpdateFresh(groups, v.N, []*column.Vector{v})
 	}
-	return agg.Update(a.acc, groups, v.N, []*column.Vector{v}, a.inp.Ctx.Canceled)
+	return agg.Update(a.acc, groups, v.N, []*column.Vector{v}, a.limits)
 }
 
 // gather decodes the buffered IDs in f.pos into f.buf.

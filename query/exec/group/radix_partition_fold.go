@@ -98,7 +98,7 @@ func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.V
 		a.vecs[k] = vecs[at]
 	}
 	if u.filter < 0 {
-		return agg.Update(a.acc, groups, len(groups), a.vecs, a.inp.Ctx.Canceled)
+		return agg.Update(a.acc, groups, len(groups), a.vecs, a.limits)
 	}
 	if a.passing(vecs[u.filter], groups, len(groups)); len(a.pos) == 0 {
 		return nil
@@ -107,7 +107,7 @@ func (a *aggState) foldBuffered(u *aggColumns, groups []uint32, vecs []*column.V
 		a.vecs[k] = &column.Vector{}
 		kernel.Gather(v, a.pos, a.vecs[k])
 	}
-	return agg.Update(a.acc, a.groups, len(a.pos), a.vecs, a.inp.Ctx.Canceled)
+	return agg.Update(a.acc, a.groups, len(a.pos), a.vecs, a.limits)
 }
 
 // takeGroups moves the groups of the sink's own table to the partitions.

@@ -1,0 +1,46 @@
+package agg
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Each of these batches takes at most 1 MiB, and would add 200 MiB to the accumulator.
+func TestUpdateReservesMemoryWithinABatch(t *testing.T) {
+	const rows, groups, limit = 400, 200, 16 << 20
+	ids := make([]uint32, rows)
+	for i := range ids {
+		ids[i] = uint32(i / 2)
+	}
+	f := func(name string, args ...*column.Vector) {
+		t.Helper()
+		var types []schema.Type
+		for _, v := range args {
+			types = append(types, v.Type)
+		}
+		s, _, err := Resolve(name, types, false, fn.Pinot)
+		if err != nil {
+			t.Fatal(err)
+		}
+		acc, account := s.New(), resource.NewAccount(limit)
+		acc.Grow(groups)
+		err = Update(acc, ids, rows, args, Limits{Memory: account})
+		if sqlerr.Code(err) != sqlerr.OutOfMemory || acc.Bytes() > 3*limit || account.Used() != 0 {
+			t.Errorf("%s has %d bytes, %d remain reserved, error %v", name, acc.Bytes(), account.Used(), err)
+		}
+	}
+	constant := func(bytes int) *column.Vector {
+		return column.NewConst(column.TextValue(strings.Repeat("x", bytes)), rows)
+	}
+	f("string_agg", constant(0), constant(512<<10))
+	f("array_agg", constant(512<<10))
+	f("any_value", constant(1<<20))
+	f("distinctcounthllplus", vec(schema.Bytea, slices.Repeat(expandingSketches, groups)...))
+}

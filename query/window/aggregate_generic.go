@@ -1,6 +1,8 @@
 package window
 
 import (
+	"cmp"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
@@ -49,6 +51,12 @@ type frameAggregator struct {
 // The size of a state is known only afterwards, and can be a megabyte. Accumulators therefore start with
 // firstStep groups, and grow towards stepBytes.
 const firstStep, stepBytes = 16, 8 << 20
+
+// newAccumulator returns the accumulator for one step. It checks the limits while it grows, because the groups of
+// earlier steps may have been much smaller.
+func (fa *frameAggregator) newAccumulator() accum.Accumulator {
+	return fa.Agg.NewBounded(func(bytes int64) error { return cmp.Or(fa.limits.Check(), fa.limits.CheckMemory(bytes)) })
+}
 
 // endStep checks the limits, and chooses the next step from an accumulator with the given number of groups.
 func (fa *frameAggregator) endStep(acc accum.Accumulator, groups int) error {
@@ -104,10 +112,10 @@ func (fa *frameAggregator) all() error {
 				fa.part.add(uint32(i-from), s.lo[i], s.hi[i])
 			}
 		}
-		acc := fa.Agg.New()
+		acc := fa.newAccumulator()
 		acc.Grow(to - from)
 		if len(fa.part.rows) > 0 {
-			if err := agg.Update(acc, fa.part.groups, len(fa.part.rows), fa.part.take(fa.args), fa.aggLimits()); err != nil {
+			if err := acc.Update(fa.part.groups, len(fa.part.rows), fa.part.take(fa.args)); err != nil {
 				return err
 			}
 		}
@@ -127,7 +135,7 @@ func (fa *frameAggregator) growing() error {
 	s := fa.f.spans[0]
 	var acc accum.Accumulator
 	at, since := uint32(0), 0
-	vecs := make([]*column.Vector, len(fa.args))
+	vecs, limits := make([]*column.Vector, len(fa.args)), fa.aggLimits()
 	for i := range fa.f.n {
 		if acc == nil || s.lo[i] != s.lo[i-1] {
 			acc = fa.Agg.New()
@@ -138,7 +146,7 @@ func (fa *frameAggregator) growing() error {
 			for k, v := range fa.args {
 				vecs[k] = v.Slice(int(at), int(s.hi[i]))
 			}
-			if err := agg.Update(acc, nil, n, vecs, fa.aggLimits()); err != nil {
+			if err := agg.Update(acc, nil, n, vecs, limits); err != nil {
 				return err
 			}
 			at = s.hi[i]
@@ -149,7 +157,7 @@ func (fa *frameAggregator) growing() error {
 				return err
 			}
 		}
-		if err := fa.Agg.Final(acc, 0, 1, fa.out, fa.aggLimits()); err != nil {
+		if err := fa.Agg.Final(acc, 0, 1, fa.out, limits); err != nil {
 			return err
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/query/agg"
-	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
 // blockRows is the fanout of the segment tree.
@@ -30,16 +28,16 @@ func (fa *frameAggregator) segmentTree() error {
 				cover(parts, uint32(i-from), s.lo[i], s.hi[i])
 			}
 		}
-		acc := fa.Agg.New()
+		acc := fa.newAccumulator()
 		acc.Grow(to - from)
 		if s := &parts[0]; len(s.rows) > 0 {
-			if err := agg.Update(acc, s.groups, len(s.rows), s.take(fa.args), fa.aggLimits()); err != nil {
+			if err := acc.Update(s.groups, len(s.rows), s.take(fa.args)); err != nil {
 				return err
 			}
 		}
 		for k, states := range levels {
 			if s := &parts[k+1]; len(s.rows) > 0 {
-				if err := fa.merge(acc, s.groups, s.take(states)); err != nil {
+				if err := acc.Merge(s.groups, len(s.rows), s.take(states)); err != nil {
 					return err
 				}
 			}
@@ -52,11 +50,6 @@ func (fa *frameAggregator) segmentTree() error {
 		}
 	}
 	return nil
-}
-
-// merge merges states into acc. One state can hold all values of the partition.
-func (fa *frameAggregator) merge(acc accum.Accumulator, groups []uint32, states []*column.Vector) error {
-	return agg.Merge(acc, groups, len(groups), states, agg.Limits{Check: func() error { return fa.checkLimits(acc) }})
 }
 
 // cover adds the tree nodes that exactly cover [lo, hi) to parts, which has one entry per level.
@@ -95,11 +88,11 @@ func (fa *frameAggregator) appendNodes(level, children *column.Batch, areStates 
 	for i := range groups {
 		groups[i] = uint32(i / blockRows)
 	}
-	acc := fa.Agg.New()
+	acc := fa.newAccumulator()
 	if acc.Grow(blocks); areStates {
-		err = fa.merge(acc, groups, children.Cols)
+		err = acc.Merge(groups, children.N, children.Cols)
 	} else {
-		err = agg.Update(acc, groups, children.N, children.Cols, fa.aggLimits())
+		err = acc.Update(groups, children.N, children.Cols)
 	}
 	if err := cmp.Or(err, fa.endStep(acc, blocks), fa.limits.CheckMemory(column.MemoryBytes(level.Cols))); err != nil {
 		return err

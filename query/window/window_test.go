@@ -303,6 +303,40 @@ func TestLongFramesCanBeStopped(t *testing.T) {
 	}
 }
 
+// memoryLimits fails for more than limit bytes, and records the most that was requested.
+type memoryLimits struct {
+	noLimits
+	limit, most int64
+}
+
+func (l *memoryLimits) CheckMemory(bytes int64) error {
+	if l.most = max(l.most, bytes); bytes > l.limit {
+		return errStopped
+	}
+	return nil
+}
+
+// Rows of NULL allocate no sketches, so they say nothing about the memory of the rows after them.
+func TestLargeStatesAfterNullsAreCheckedEarly(t *testing.T) {
+	const nulls, n, limit = 30_000, 40_000, 16 << 20
+	spec, _, err := agg.Resolve("distinctcountrawull", []schema.Type{schema.Int32}, false, fn.Pinot)
+	if err == nil {
+		err = spec.SetParams([]column.Value{column.IntValue(schema.Int32, 20)}) // 1 MiB for each sketch
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := column.New(schema.Int32, n)
+	for i := range n {
+		v.Append(column.Value{Type: schema.Int32, I: int64(i), Null: i < nulls})
+	}
+	c := Call{Agg: spec, Type: spec.ResultType(), Args: []*column.Vector{v}, Frame: Frame{Mode: RowsMode, Start: Preceding, StartOffset: 300, End: CurrentRow}}
+	limits := &memoryLimits{limit: limit}
+	if _, err := c.Compute(&Rows{N: n, Partitions: []uint32{0, n}, Peers: append(upTo(n), n)}, limits); !errors.Is(err, errStopped) || limits.most > 3*limit {
+		t.Errorf("the states took %d bytes, error %v", limits.most, err)
+	}
+}
+
 func BenchmarkSlidingSum(b *testing.B)    { benchmark(b, "sum", schema.Int64) }
 func BenchmarkSlidingMax(b *testing.B)    { benchmark(b, "max", schema.Int64) }
 func BenchmarkSlidingAvg(b *testing.B)    { benchmark(b, "avg", schema.Float64) }

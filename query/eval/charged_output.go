@@ -7,6 +7,7 @@ import (
 
 // chargedOutput charges for the part of a node's result that neither the allocator nor Program.reserve covers. That
 // is little for one node, but an expression can have thousands of nodes whose values are just too small for the allocator.
+// It also checks for cancellation.
 type chargedOutput struct {
 	node
 	program *Program
@@ -32,6 +33,10 @@ func (p *Program) chargeOutput(x node, t schema.Type) node {
 func (x *chargedOutput) eval(fr *frame) (*column.Vector, error) {
 	v, err := x.node.eval(fr)
 	if err != nil {
+		return nil, err
+	}
+	// Thousands of nodes can copy values without a function call between them, which would check this.
+	if err := fr.ctx.Canceled(); err != nil {
 		return nil, err
 	}
 	// A result with more uncharged bytes is an input column that the node has passed on.

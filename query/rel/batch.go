@@ -105,7 +105,9 @@ func (g *gatherer) Take(rt *queryRuntime, b *column.Batch, pos []uint32) *column
 		sqlerr.Abort(err)
 	}
 	for len(g.out.Cols) < len(b.Cols) {
-		g.out.Cols = append(g.out.Cols, &column.Vector{})
+		v := &column.Vector{}
+		v.ChargeTo(rt.Ctx.Memory) // v keeps the memory of its widest rows
+		g.out.Cols = append(g.out.Cols, v)
 	}
 	g.out.Cols = g.out.Cols[:len(b.Cols)]
 	for i, v := range b.Cols {

@@ -76,7 +76,11 @@ func (f *rowFile) Flush() error {
 		return err
 	}
 	_, err = f.file.Write(data)
-	f.pending.Free()
+	if f.pending.Held > 2*f.rt.BlockBytes() { // nothing is reserved for an empty buffer, so it must stay small
+		f.pending.Drop()
+	} else {
+		f.pending.Free()
+	}
 	return err
 }
 

@@ -351,6 +351,8 @@ var ExecutionShapes = []Shape{
 	sized("constant separator", 45_000_000, "SELECT length(string_agg('', repeat('x', #))) FROM numbers"),
 	sized("expanding sketches", 8000, "SET dialect = pinot; SELECT distinctCountHLLPlus("+expandingSketch+") FROM generate_series(1, #) i GROUP BY i - mod(i, 2)"),
 	repeated("nested constructors", 1600, "SELECT %s FROM numbers", "ARRAY[[[[[[n]]]]]]", ","),
+	sized("spilled wide values", 6_000_000,
+		"SELECT count(DISTINCT repeat('x', # + i)) FROM generate_series(1, 3) i GROUP BY CUBE (i + 1, i + 2, i + 3, i + 4, i + 5, i + 6, i + 7, i + 8)"),
 	sized("window states after NULLs", 500_000, "SET dialect = pinot; SELECT count(s) FROM (SELECT distinctCountRawULL(CASE WHEN i > 90000 THEN i END, 20) "+
 		"OVER (ORDER BY i ROWS 300 PRECEDING) s FROM generate_series(1, 90000 + #) i) w"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),

@@ -69,6 +69,7 @@ run "every route and format into every table model" go test -count=1 ./node -run
 run "concurrent DDL (400,000 transactions)" go test -count=1 -timeout 60m ./node -run TestConcurrentDDL -ddl-rounds 50000
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
 run "forged deep stores (2,000)" go test -count=1 -timeout 60m ./cmd/alluvium/verify -run TestRandomForgeries -forgeries 2000
+run "AVX-512 kernels on emulated processors" scripts/ci/avx512.sh
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
 
 suite postgres

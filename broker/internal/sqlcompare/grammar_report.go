@@ -124,7 +124,7 @@ func (g *grammar) lateralReport() *Syntax {
 	}
 	top := seq("LATERAL (SELECT ", output, " FROM ", right.name, " i WHERE ", key(),
 		oneOf(g.r, "", " AND "+key(), " AND i.v > 0"), tail, ") l")
-	join := oneOf(g.r, seq(", ", top), seq(oneOf(g.r, " ", " LEFT "), "JOIN ", top, " ON ", oneOf(g.r, "true", "l.c0 > o.v")))
+	join := oneOf(g.r, seq(", ", top), seq(oneOf(g.r, " ", " LEFT "), "JOIN ", top, " ON ", oneOf(g.r, "true", "l.c0 > o.v", "l.c0 > o.v AND random() < 2")))
 	if g.oneIn(4) {
 		join = seq(join, oneOf(g.r, " ", " RIGHT ", " FULL "), "JOIN ", right.name, " z ON z.k = l.c0")
 	}

@@ -228,5 +228,7 @@ func TestGuardsPrecedeFallibleConditions(t *testing.T) {
 		SELECT count(*) FROM (SELECT views FROM ads EXCEPT SELECT 0) e WHERE 100 / views > 0 => 99
 		SELECT count(*) FROM ads WHERE id IN (SELECT id FROM approved) AND clicks / views > 0 => 2
 		SELECT count(*) FROM ads a JOIN approved b ON a.id = b.id WHERE b.id = 1 AND 100 / a.views > 0 OR b.id = 2 AND 100 / a.views > 1 => 2
+		SELECT count(*) FROM ads JOIN LATERAL (SELECT clicks / views AS rate WHERE views > 0) r ON rate > 0 AND random() < 2 => 99
+		SELECT count(*) FROM ads JOIN LATERAL (SELECT clicks / views AS rate FROM approved WHERE views > 0) r ON random() < 2 WHERE rate > 0 => 297
 	`)
 }

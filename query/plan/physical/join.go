@@ -331,6 +331,7 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 			above = append(above, c)
 		}
 	}
+	lateral := len(logical.DependsOn(j.Right, lrels)) > 0
 	for _, c := range conds {
 		used := all.Used(c)
 		switch {
@@ -338,6 +339,8 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 			on = append(on, c)
 		case (inner || j.Kind == plan.JoinLeft) && rrels.ContainsAll(used):
 			rown = append(rown, c)
+		case lateral && norm.CanFail(c): // c may contain the output of a pulled-up subquery, whose WHERE clause guards it
+			on = append(on, c)
 		case (inner || j.Kind == plan.JoinRight) && lrels.ContainsAll(used):
 			lown = append(lown, c)
 		default:
@@ -349,7 +352,6 @@ func (p *planner) outerJoin(j *logical.JoinItem, where []plan.Expr, outer *outer
 		return nil, nil, err
 	}
 	router := outer
-	lateral := len(logical.DependsOn(j.Right, lrels)) > 0
 	if lateral {
 		router = &outerLink{layout: ll}
 	}

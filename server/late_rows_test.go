@@ -107,6 +107,34 @@ func TestDeletedKeysAreAcceptedAgain(t *testing.T) {
 	}
 }
 
+// A deletion must not wait for a segment that retention has retired, unless it names that segment.
+func TestDeletionAfterRetention(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 2, keyedFull)[0]
+		c.stream.Add(0, `{"user":"a","n":1,"at":10}`, `{"user":"b","n":1,"at":10}`)
+		c.awaitDurable(1)
+		oldest := c.srv.View().State().TableByName("events").Sorted()[0]
+		retire := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}, Reason: clusterstate.ReasonRetention, Retain: true}
+		if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: retire}}); err != nil {
+			t.Fatal(err)
+		}
+		f := func(path string, wantDropped bool) {
+			t.Helper()
+			r, w := httptest.NewRequest("DELETE", path, nil), httptest.NewRecorder()
+			r.SetBasicAuth("admin", "x")
+			c.ctl.Handler().ServeHTTP(w, r)
+			dropped := c.ctl.State().Segment(oldest.Name) == nil
+			if w.Code != http.StatusOK || strings.Contains(w.Body.String(), "forgotten") || dropped != wantDropped {
+				t.Errorf("%s: got %d %s, and dropped is %v", path, w.Code, w.Body, dropped)
+			}
+		}
+		f("/segments/events?type=REALTIME", false) // matches no segment
+		f("/segments/events/"+oldest.Name, true)
+		c.stream.Add(0, `{"user":"a","n":10,"at":5}`)
+		c.awaitTotal(1, 10)
+	})
+}
+
 // Replicas forget the keys of a deleted segment at different rows, so one can accept a row that another records as late.
 func TestRowThatAnotherReplicaRejectedIsHidden(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

@@ -83,6 +83,8 @@ func (c *Collector) ForgetDeletedKeys(ctx context.Context, tableID uint32, delet
 	if !st.HasKeyIndex(tableID) {
 		return true
 	}
+	// A request that matched no segment has expired no snapshots, so segments that were retired earlier can stay.
+	deleted = min(deleted, st.History(tableID).GetFromIndex())
 	for ; ; st = c.Cluster.State() {
 		dropped := true
 		for seg := range st.RetiredSegments() {

@@ -98,6 +98,8 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		}
 	}
 	hasKeyIndex := t.HasKeyIndex(c.TableId)
+	// The key index serves snapshots too. While one could read a segment, its rows would supersede new ones.
+	forgetsKeys := hasKeyIndex && c.Reason != clusterstate.ReasonRetention
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)
@@ -105,6 +107,9 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			continue
 		}
 		if c.Retain && !c.Lost && seg.RetiredMicros != 0 {
+			if forgetsKeys {
+				t.expireSnapshotsOf(seg)
+			}
 			continue // it is already retired, and snapshots or the rebuild of a key index may still need it
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
@@ -144,8 +149,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		gone = append(gone, seg)
 		if c.Retain && !c.Lost && seg.RetiredMicros == 0 {
 			t.retire(seg)
-			if c.Reason != clusterstate.ReasonRetention && hasKeyIndex {
-				// The key index serves snapshots too. While one could read the segment, its rows would supersede new ones.
+			if forgetsKeys {
 				t.expireSnapshots(c.TableId)
 			}
 			continue

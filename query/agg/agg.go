@@ -96,7 +96,7 @@ func rowsPerCheck(acc accum.Accumulator, vectors []*column.Vector) int {
 }
 
 // Update is like acc.Update, but observes limits within a batch that is slow, or that can make acc grow by far more than
-// the size of the batch. The caller reserves the size of acc afterwards.
+// the size of the batch. The caller accounts for accum.Growth beforehand, and reserves the size of acc afterwards.
 func Update(acc accum.Accumulator, groups []uint32, n int, args []*column.Vector, limits Limits) error {
 	update := acc.Update
 	if a, ok := acc.(*elements); ok { // one row can have millions of values
@@ -123,14 +123,14 @@ func Merge(acc accum.Accumulator, groups []uint32, n int, states []*column.Vecto
 // inSlices passes step rows at a time to fold, which adds them to acc, and checks for cancellation after each slice.
 //
 // The memory of a batch normally bounds what acc copies from it. That does not hold for a wide constant or for sketches,
-// so inSlices then reserves the growth of acc before each slice.
+// so before each slice, inSlices then reserves the growth of acc that accum.Growth did not predict for the batch.
 func inSlices(
 	acc accum.Accumulator, fold func([]uint32, int, []*column.Vector) error, groups []uint32, n int, vectors []*column.Vector, step int, limits Limits,
 ) error {
-	constant, before := fn.ConstantBytes(vectors), int64(0)
+	constant, predicted := fn.ConstantBytes(vectors), int64(0)
 	expands := limits.Memory != nil && (n*constant > fn.WideBytes || mergesSketches(acc, vectors))
 	if expands {
-		before = acc.Bytes()
+		predicted = acc.Bytes() + accum.Growth(acc, 0, 0, n)
 	}
 	growth := resource.Reservation{Account: limits.Memory}
 	defer func() { limits.Memory.Release(growth.Held()) }()
@@ -140,7 +140,7 @@ func inSlices(
 			ids = groups[from : from+rows.N]
 		}
 		if expands {
-			if err := growth.Set(max(acc.Bytes()-before, 0) + accum.Growth(acc, 0, 0, rows.N) + int64(rows.N*constant)); err != nil {
+			if err := growth.Set(max(acc.Bytes()+accum.Growth(acc, 0, 0, rows.N)-predicted, 0) + int64(rows.N*constant)); err != nil {
 				return err
 			}
 		}

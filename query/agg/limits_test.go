@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -43,4 +44,23 @@ func TestUpdateReservesMemoryWithinABatch(t *testing.T) {
 	f("array_agg", constant(512<<10))
 	f("any_value", constant(1<<20))
 	f("distinctcounthllplus", vec(schema.Bytea, slices.Repeat(expandingSketches, groups)...))
+}
+
+// The caller has reserved what accum.Growth predicts, so reserving it again would halve the memory limit.
+func TestUpdateDoesNotReservePredictedGrowth(t *testing.T) {
+	const groups = 200
+	s, _, err := Resolve("distinctcountrawhll", []schema.Type{schema.Bytea}, false, fn.Pinot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sketch := string(s.New().(*rawSketches).open(s.Params).Append(nil))
+	acc, ids := s.New(), make([]uint32, groups)
+	for i := range ids {
+		ids[i] = uint32(i)
+	}
+	acc.Grow(groups)
+	rest := resource.NewAccount(accum.Growth(acc, 0, 0, groups) / 2)
+	if err := Update(acc, ids, groups, []*column.Vector{vec(schema.Bytea, slices.Repeat([]any{sketch}, groups)...)}, Limits{Memory: rest}); err != nil {
+		t.Error(err)
+	}
 }

@@ -2,6 +2,7 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
@@ -32,18 +33,26 @@ func (a *numericExtreme[T]) Reset() { a.val, a.seen = a.val[:0], a.seen[:0] }
 const foldGroups = 8192
 
 // Fold merges group i of src into group groups[i] of dst. Both must come from spec, and src must
-// not be used afterwards.
-func Fold(dst, src accum.Accumulator, spec *Spec, groups []uint32) error {
+// not be used afterwards. The caller accounts for accum.MergeGrowth beforehand, and reserves the size of dst afterwards.
+func Fold(dst, src accum.Accumulator, spec *Spec, groups []uint32, limits Limits) error {
 	if a, ok := dst.(accum.Absorber); ok {
 		return a.Absorb(groups, src)
 	}
+	predicted := dst.Bytes() + accum.MergeGrowth(dst, src)
+	growth := resource.Reservation{Account: limits.Memory}
+	defer func() { limits.Memory.Release(growth.Held()) }()
 	for from := 0; from < len(groups); from += foldGroups {
 		to := min(from+foldGroups, len(groups))
 		states := spec.NewStates()
 		if err := src.State(from, to, states); err != nil {
 			return err
 		}
-		if err := dst.Merge(groups[from:to], to-from, states); err != nil {
+		if mergesSketches(dst, states) { // Merge reserves only the growth within one batch
+			if err := growth.Set(max(dst.Bytes()-predicted, 0)); err != nil {
+				return err
+			}
+		}
+		if err := Merge(dst, groups[from:to], to-from, states, limits); err != nil {
 			return err
 		}
 	}

@@ -64,3 +64,31 @@ func TestUpdateDoesNotReservePredictedGrowth(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Two workers hold short sketches that merge to a megabyte each. They are spread over Fold's batches, each of which fits.
+func TestFoldReservesMemoryForExpandingSketches(t *testing.T) {
+	const groups, expanding, limit = 10 * foldGroups, 100, 16 << 20
+	s, _, err := Resolve("distinctcounthllplus", []schema.Type{schema.Bytea}, false, fn.Pinot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, some := make([]uint32, groups), make([]uint32, expanding)
+	for i := range all {
+		all[i] = uint32(i)
+	}
+	for i := range some {
+		some[i] = uint32(i * groups / expanding)
+	}
+	accs := []accum.Accumulator{s.New(), s.New()}
+	for i, acc := range accs {
+		acc.Grow(groups)
+		if err := acc.Update(some, expanding, []*column.Vector{vec(schema.Bytea, slices.Repeat(expandingSketches[i:i+1], expanding)...)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	account := resource.NewAccount(limit)
+	err = Fold(accs[0], accs[1], s, all, Limits{Memory: account})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || accs[0].Bytes() > 2*limit || account.Used() != 0 {
+		t.Errorf("the sketches have %d bytes, %d remain reserved, error %v", accs[0].Bytes(), account.Used(), err)
+	}
+}

@@ -131,7 +131,7 @@ func (a *numerics) Absorb(groups []uint32, other accum.Accumulator) error {
 	if o.all == nil {
 		return nil
 	}
-	return Fold(a.decimals(), o.all, a.spec, groups)
+	return Fold(a.decimals(), o.all, a.spec, groups, Limits{})
 }
 
 func (a *numerics) State(from, to int, dst []*column.Vector) error {

@@ -39,7 +39,7 @@ func TestIntVariance(t *testing.T) {
 			}
 			part, states, args := open(), s.NewStates(), []*column.Vector{v}
 			if err := errors.Join(general.Update(ids, v.N, args), updated.Update(ids, v.N, args), part.Update(ids, v.N, args),
-				part.State(0, groups, states), merged.Merge(all, groups, states), Fold(absorbed, part, s, all)); err != nil {
+				part.State(0, groups, states), merged.Merge(all, groups, states), Fold(absorbed, part, s, all, Limits{})); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -53,8 +53,8 @@ func store(t testing.TB, table *schema.Table, name string, rows [][]column.Value
 		t.Fatal(err)
 	}
 	b := &column.Batch{N: len(rows)}
-	for c, typ := range tableTypes {
-		v := column.New(typ, len(rows))
+	for c, field := range table.Schema.Fields {
+		v := column.New(field.Type, len(rows))
 		for _, row := range rows {
 			v.Append(row[c])
 		}

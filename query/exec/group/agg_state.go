@@ -159,7 +159,7 @@ func (a *aggState) merge(o *aggState, groups []uint32) error {
 		}
 		a.folded = true
 	}
-	return agg.Fold(a.acc, o.acc, a.call.Call.Spec, groups)
+	return agg.Fold(a.acc, o.acc, a.call.Call.Spec, groups, a.limits)
 }
 
 // drainCodes decodes the argument values that a.codes has collected as integer codes, and adds them

@@ -268,7 +268,7 @@ func (op *Operator) Finish(sinks []scan.Sink, emit func(*column.Batch) error) er
 	op.Found = base.table.n + int(op.passed.Load())
 	if op.metadataStates != nil {
 		for i, acc := range op.metadataStates {
-			if err := agg.Fold(base.aggs[i].acc, acc, op.Calls[i].Call.Spec, []uint32{0}); err != nil {
+			if err := agg.Fold(base.aggs[i].acc, acc, op.Calls[i].Call.Spec, []uint32{0}, base.aggs[i].limits); err != nil {
 				return err
 			}
 		}
@@ -497,13 +497,14 @@ func (s *Sink) merge(o *Sink) error {
 	if err := s.grow(); err != nil {
 		return err
 	}
-	for i, a := range s.aggs {
+	err = s.updateEach(func(i int, a *aggState) error {
 		if err := s.reserve(a.mergeGrowth(o.aggs[i])); err != nil {
 			return err
 		}
-		if err := a.merge(o.aggs[i], groups); err != nil {
-			return err
-		}
+		return a.merge(o.aggs[i], groups)
+	})
+	if err != nil {
+		return err
 	}
 	o.table, o.aggs = nil, nil
 	_ = o.mem.Set(0)

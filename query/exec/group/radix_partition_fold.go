@@ -158,12 +158,9 @@ func (pt *partitioner) mergeGroups(p *partition, words []uint64, rows []uint32, 
 	if err != nil {
 		return err
 	}
-	for i, a := range p.sink.aggs {
-		if err := a.acc.Merge(groups, len(rows), gatherAll(states[i], rows)); err != nil {
-			return err
-		}
-	}
-	return nil
+	return p.sink.updateEach(func(i int, a *aggState) error {
+		return agg.Merge(a.acc, groups, len(rows), gatherAll(states[i], rows), a.limits)
+	})
 }
 
 // lazyValues returns the current chunk's values for each GROUP BY key in pt.lazy. These keys are

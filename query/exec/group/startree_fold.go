@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 )
 
@@ -36,7 +37,7 @@ func (a *aggState) foldStates(groups []uint32, c *scan.Chunk) error {
 		if term.Negate {
 			negateSums(a.states[0])
 		}
-		if err := a.acc.Merge(groups, c.N, a.states[:len(term.Cols)]); err != nil {
+		if err := agg.Merge(a.acc, groups, c.N, a.states[:len(term.Cols)], a.limits); err != nil {
 			return fmt.Errorf("star-tree: %w", err)
 		}
 	}

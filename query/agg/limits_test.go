@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/agg/accum"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -43,4 +44,51 @@ func TestUpdateReservesMemoryWithinABatch(t *testing.T) {
 	f("array_agg", constant(512<<10))
 	f("any_value", constant(1<<20))
 	f("distinctcounthllplus", vec(schema.Bytea, slices.Repeat(expandingSketches, groups)...))
+}
+
+// The caller has reserved what accum.Growth predicts, so reserving it again would halve the memory limit.
+func TestUpdateDoesNotReservePredictedGrowth(t *testing.T) {
+	const groups = 200
+	s, _, err := Resolve("distinctcountrawhll", []schema.Type{schema.Bytea}, false, fn.Pinot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sketch := string(s.New().(*rawSketches).open(s.Params).Append(nil))
+	acc, ids := s.New(), make([]uint32, groups)
+	for i := range ids {
+		ids[i] = uint32(i)
+	}
+	acc.Grow(groups)
+	rest := resource.NewAccount(accum.Growth(acc, 0, 0, groups) / 2)
+	if err := Update(acc, ids, groups, []*column.Vector{vec(schema.Bytea, slices.Repeat([]any{sketch}, groups)...)}, Limits{Memory: rest}); err != nil {
+		t.Error(err)
+	}
+}
+
+// Two workers hold short sketches that merge to a megabyte each. They are spread over Fold's batches, each of which fits.
+func TestFoldReservesMemoryForExpandingSketches(t *testing.T) {
+	const groups, expanding, limit = 10 * foldGroups, 100, 16 << 20
+	s, _, err := Resolve("distinctcounthllplus", []schema.Type{schema.Bytea}, false, fn.Pinot)
+	if err != nil {
+		t.Fatal(err)
+	}
+	all, some := make([]uint32, groups), make([]uint32, expanding)
+	for i := range all {
+		all[i] = uint32(i)
+	}
+	for i := range some {
+		some[i] = uint32(i * groups / expanding)
+	}
+	accs := []accum.Accumulator{s.New(), s.New()}
+	for i, acc := range accs {
+		acc.Grow(groups)
+		if err := acc.Update(some, expanding, []*column.Vector{vec(schema.Bytea, slices.Repeat(expandingSketches[i:i+1], expanding)...)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	account := resource.NewAccount(limit)
+	err = Fold(accs[0], accs[1], s, all, Limits{Memory: account})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || accs[0].Bytes() > 2*limit || account.Used() != 0 {
+		t.Errorf("the sketches have %d bytes, %d remain reserved, error %v", accs[0].Bytes(), account.Used(), err)
+	}
 }

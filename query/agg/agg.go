@@ -79,6 +79,25 @@ func mergesSketches(acc accum.Accumulator, vectors []*column.Vector) bool {
 	return ok && len(vectors) > 0 && vectors[0].Type == schema.Bytea
 }
 
+// excessGrowth reserves memory for the growth of an accumulator that its caller could not predict.
+type excessGrowth struct {
+	acc       accum.Accumulator
+	predicted int64 // the size that the caller has accounted for
+	reserved  resource.Reservation
+}
+
+// newExcessGrowth starts from the current size of acc. The caller has accounted for the given growth.
+func newExcessGrowth(acc accum.Accumulator, growth int64, limits Limits) excessGrowth {
+	return excessGrowth{acc, acc.Bytes() + growth, resource.Reservation{Account: limits.Memory}}
+}
+
+// reserve covers the excess so far, and that of the next rows, each of which also copies constantBytes.
+func (g *excessGrowth) reserve(rows, constantBytes int) error {
+	return g.reserved.Set(max(g.acc.Bytes()+accum.Growth(g.acc, 0, 0, rows)-g.predicted, 0) + int64(rows*constantBytes))
+}
+
+func (g *excessGrowth) release() { g.reserved.Account.Release(g.reserved.Held()) }
+
 // rowsPerCheck returns the number of rows of vectors that acc may take at a time.
 func rowsPerCheck(acc accum.Accumulator, vectors []*column.Vector) int {
 	step := min(fn.WideBytes/max(fn.ConstantBytes(vectors), 1), fastStep) // a constant is read, or even copied, for each row
@@ -127,20 +146,20 @@ func Merge(acc accum.Accumulator, groups []uint32, n int, states []*column.Vecto
 func inSlices(
 	acc accum.Accumulator, fold func([]uint32, int, []*column.Vector) error, groups []uint32, n int, vectors []*column.Vector, step int, limits Limits,
 ) error {
-	constant, predicted := fn.ConstantBytes(vectors), int64(0)
+	constant := fn.ConstantBytes(vectors)
 	expands := limits.Memory != nil && (n*constant > fn.WideBytes || mergesSketches(acc, vectors))
+	var excess excessGrowth
 	if expands {
-		predicted = acc.Bytes() + accum.Growth(acc, 0, 0, n)
+		excess = newExcessGrowth(acc, accum.Growth(acc, 0, 0, n), limits)
+		defer excess.release()
 	}
-	growth := resource.Reservation{Account: limits.Memory}
-	defer func() { limits.Memory.Release(growth.Held()) }()
 	for from := 0; from < n; from += step {
 		rows, ids := (&column.Batch{N: n, Cols: vectors}).Slice(from, min(from+step, n)), groups
 		if groups != nil {
 			ids = groups[from : from+rows.N]
 		}
 		if expands {
-			if err := growth.Set(max(acc.Bytes()+accum.Growth(acc, 0, 0, rows.N)-predicted, 0) + int64(rows.N*constant)); err != nil {
+			if err := excess.reserve(rows.N, constant); err != nil {
 				return err
 			}
 		}

@@ -2,7 +2,6 @@ package agg
 
 import (
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/agg/accum"
 )
 
@@ -38,9 +37,8 @@ func Fold(dst, src accum.Accumulator, spec *Spec, groups []uint32, limits Limits
 	if a, ok := dst.(accum.Absorber); ok {
 		return a.Absorb(groups, src)
 	}
-	predicted := dst.Bytes() + accum.MergeGrowth(dst, src)
-	growth := resource.Reservation{Account: limits.Memory}
-	defer func() { limits.Memory.Release(growth.Held()) }()
+	excess := newExcessGrowth(dst, accum.MergeGrowth(dst, src), limits)
+	defer excess.release()
 	for from := 0; from < len(groups); from += foldGroups {
 		to := min(from+foldGroups, len(groups))
 		states := spec.NewStates()
@@ -48,7 +46,7 @@ func Fold(dst, src accum.Accumulator, spec *Spec, groups []uint32, limits Limits
 			return err
 		}
 		if mergesSketches(dst, states) { // Merge reserves only the growth within one batch
-			if err := growth.Set(max(dst.Bytes()-predicted, 0)); err != nil {
+			if err := excess.reserve(0, 0); err != nil {
 				return err
 			}
 		}

@@ -92,3 +92,19 @@ func TestFoldReservesMemoryForExpandingSketches(t *testing.T) {
 		t.Errorf("the sketches have %d bytes, %d remain reserved, error %v", accs[0].Bytes(), account.Used(), err)
 	}
 }
+
+// Each list has short sketches that merge to a megabyte. Padding spreads the lists over many steps, each of which fits.
+func TestListsOfSketchesStopExpandingAtTheLimit(t *testing.T) {
+	const groups, limit = 100, 16 << 20
+	list, ids := append(make([]any, fastStep/4), expandingSketches...), make([]uint32, groups)
+	lists := &column.Vector{Type: schema.Bytea.AsList(), N: groups, Offsets: []uint32{0}, Elems: vec(schema.Bytea, slices.Repeat(list, groups)...)}
+	for i := range ids {
+		ids[i], lists.Offsets = uint32(i), append(lists.Offsets, uint32((i+1)*len(list)))
+	}
+	acc, account := pinotSpec(t, "distinctcountrawhllplusmv", lists.Type).New(), resource.NewAccount(limit)
+	acc.Grow(groups)
+	err := Update(acc, ids, groups, []*column.Vector{lists}, Limits{Memory: account})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory || acc.Bytes() > 3*limit || account.Used() != 0 {
+		t.Errorf("the sketches have %d bytes, %d remain reserved, error %v", acc.Bytes(), account.Used(), err)
+	}
+}

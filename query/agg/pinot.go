@@ -154,19 +154,25 @@ func (a *elements) Update(groups []uint32, n int, args []*column.Vector) error {
 // update observes limits within a long list.
 func (a *elements) update(groups []uint32, n int, lists *column.Vector, limits Limits) error {
 	v, from := flat(lists), 0
+	var excess *excessGrowth // the function Update reserves only the growth within one step
+	if mergesSketches(a, []*column.Vector{v.Elems}) {
+		excess = new(newExcessGrowth(a, a.Growth(0, n), limits))
+		defer excess.release()
+	}
 	for i := 0; i < n && len(v.Nulls) > 0; i++ {
 		if v.IsNull(i) && v.Offsets[i] != v.Offsets[i+1] { // skip elements stored under a NULL list
-			if err := a.fold(groups, v, from, i, limits); err != nil {
+			if err := a.fold(groups, v, from, i, limits, excess); err != nil {
 				return err
 			}
 			from = i + 1
 		}
 	}
-	return a.fold(groups, v, from, n, limits)
+	return a.fold(groups, v, from, n, limits, excess)
 }
 
 // fold passes the list elements of rows [from, to) to the wrapped accumulator, at most fastStep at a time.
-func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, limits Limits) error {
+// excess may be nil.
+func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, limits Limits, excess *excessGrowth) error {
 	if from == to {
 		return nil
 	}
@@ -182,6 +188,11 @@ func (a *elements) fold(groups []uint32, v *column.Vector, from, to int, limits 
 				ids = append(ids, groups[row])
 			}
 			a.groups = ids
+		}
+		if excess != nil {
+			if err := excess.reserve(0, 0); err != nil {
+				return err
+			}
 		}
 		elems := v.Elems.Slice(int(at), int(stop))
 		if err := cmp.Or(Update(a.Accumulator, ids, elems.N, []*column.Vector{elems}, limits), limits.check()); err != nil {

@@ -97,9 +97,10 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, err
 		}
 	}
-	hasKeyIndex := t.HasKeyIndex(c.TableId)
-	// The key index serves snapshots too. While one could read a segment, its rows would supersede new ones.
-	forgetsKeys := hasKeyIndex && c.Reason != clusterstate.ReasonRetention
+	// After an operator's deletion, the segment's keys must stop hiding new rows. The key index remembers them
+	// for as long as a snapshot can read the segment, so those snapshots expire.
+	byOperator := c.Lost || c.Retain && c.Reason != clusterstate.ReasonRetention
+	forgetsKeys := byOperator && t.HasKeyIndex(c.TableId)
 	var gone []*pb.Segment
 	for _, name := range c.Segments {
 		seg := t.Segment(name)
@@ -133,7 +134,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(missing), Reason: c.Reason,
 			})
 			// The lost rows must stop hiding other rows of their keys, as they do in an index that is built from now on.
-			if hasKeyIndex && clusterstate.Visible(seg) {
+			if forgetsKeys && clusterstate.Visible(seg) {
 				t.notePurged([]*pb.Segment{seg})
 			}
 		}

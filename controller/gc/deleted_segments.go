@@ -73,9 +73,9 @@ const (
 	forgetKeysPollInterval = 500 * time.Millisecond
 )
 
-// ForgetDeletedKeys completes the deletion of segments by an operator, which was applied at the log index deleted. An
-// upsert or dedup table ignores rows with their keys until they have been dropped, so ForgetDeletedKeys drops them and
-// waits for the servers. It returns false if that takes too long, in which case the leader drops the segments later.
+// ForgetDeletedKeys drops the segments that an operator has deleted from an upsert or dedup table, and waits until the
+// servers have seen that. Until then, the keys in those segments can hide new rows. deleted is the log index of the
+// deletion. The result is false after an error or a timeout, in which case the leader drops the segments later.
 func (c *Collector) ForgetDeletedKeys(ctx context.Context, tableID uint32, deleted uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, forgetKeysTimeout)
 	defer cancel()

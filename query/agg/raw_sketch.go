@@ -285,8 +285,8 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // These constants limit the memory used by merging serialized sketches. A sketch can grow to the
 // size declared by an input sketch, so a few input bytes can cost a megabyte per group, which
 // Growth cannot predict. A batch is rejected if it exceeds the prediction by more than
-// growthSlackBytes plus maxExpansion times its input size. This protects callers that
-// bypass the functions Update and Merge, which apply the real limit.
+// growthSlackBytes plus maxExpansion times its input size. This is a backstop for code that calls the
+// accumulator directly: agg.Update and agg.Merge enforce the statement's memory limit.
 const growthSlackBytes, maxExpansion = 256 << 20, 128
 
 var errTooLarge = errors.New("merging the input sketches needs too much memory; reduce the sketch size parameter of the aggregate")

@@ -35,7 +35,7 @@ func (x *chargedOutput) eval(fr *frame) (*column.Vector, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Thousands of nodes can copy values without a function call between them, which would check this.
+	// Function calls check for cancellation, but an expression can have thousands of nodes and no call.
 	if err := fr.ctx.Canceled(); err != nil {
 		return nil, err
 	}

@@ -85,6 +85,23 @@ func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c.awaitEvents(250)
 }
 
+// A restarted server works off a backlog, and ends segments before it has caught up with the stream.
+func TestStartingEndsAfterBacklog(t *testing.T) {
+	testutil.VirtualTime(t, testStartingEndsAfterBacklog)
+}
+
+func testStartingEndsAfterBacklog(t *testing.T) {
+	c := newCluster(t, 1, 5000, "")
+	c.add(0, 0, 10)
+	c.awaitEvents(10)
+	c.srv.Close()
+	c.add(0, 10, 22_000)
+	c.start()
+	c.awaitEvents(22_010)
+	eventually(t, "startup has finished", func() bool { return !c.srv.env.Starting.Load() })
+	c.awaitServedBy(c.id)
+}
+
 // When a server loads a segment, it warms up the recently queried columns by reading them. That
 // detects corruption before any query runs.
 func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }

@@ -100,9 +100,11 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 // rollOver starts the next segment and wakes the queries that wait for it.
 func (c *Consumer) rollOver(next *pb.Segment, carried *carryOver) {
 	c.startNext(next, carried)
-	// Make the ended segment queryable. If this replica still lacks rows that queries have already
-	// seen, the next segment has inherited the watermark and rejects queries until it catches up.
+	// The ended segment has all its rows, so it can be queried and reported as serving. No consumer will
+	// clear its flags later. If this replica has yet to catch up, the next segment has inherited them.
 	c.h.Behind.Store(false)
+	c.h.Cold.Store(false)
+	c.h.Refilling.Store(false)
 	c.svc.segments.Notify()
 	c.env.RequestReconcile()
 }

@@ -319,8 +319,8 @@ func (r *Runner) Summary() string {
 	return fmt.Sprintf("%d checked reads, %d acknowledged writes, %d failed operations", r.reads.Load(), r.writes.Load(), r.failures.Load())
 }
 
-// AwaitConvergence waits until every node is ready, every segment has all its replicas, and every
-// running client has completed a new operation. From then on, reads must not fail.
+// AwaitConvergence waits until every node is ready and has finished starting, every segment has all its
+// replicas, and every running client has completed a new operation. From then on, reads must not fail.
 func (r *Runner) AwaitConvergence(ctx context.Context) error {
 	since, c := time.Now(), r.newClient(0)
 	defer c.close()
@@ -336,13 +336,19 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 		if err := r.cluster.Ready(ctx); err != nil {
 			return err
 		}
-		res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true},
+		expectNone := func(problem, sql string) error {
+			res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true}, sql)
+			if err == nil && len(res.Rows) > 0 {
+				err = fmt.Errorf("%d %s: %q", len(res.Rows), problem, res.Text)
+			}
+			return err
+		}
+		if err := expectNone("servers are still starting", "SELECT server FROM system.routes WHERE state = 'STARTING' ORDER BY 1"); err != nil {
+			return err
+		}
+		return expectNone("segments have too few replicas",
 			fmt.Sprintf(`SELECT concat(segment_name, ': ', state, ', ', online_replicas, ' online of ', servers::text)
 			FROM system.segments WHERE online_replicas < %d AND table_name !~ '^(migration|model)' ORDER BY 1`, cmp.Or(r.cfg.Replication, 2)))
-		if err == nil && len(res.Rows) > 0 {
-			err = fmt.Errorf("%d segments have too few replicas: %q", len(res.Rows), res.Text)
-		}
-		return err
 	})
 	if err != nil {
 		return fmt.Errorf("the cluster did not converge: %w", err)

@@ -2,6 +2,7 @@ package modeltest
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,10 +38,15 @@ func (r *runner) seal(step) error {
 	return r.requestSeal()
 }
 
+// awaitUploads waits until the table's sealed segments are in the deep store.
+func (r *runner) awaitUploads() error {
+	return r.await("SELECT count(*) = 0 FROM system.segments WHERE state IN ('ENDED', 'COMMITTED') AND " + r.segmentsOfTable())
+}
+
 // runTask runs a minion task to its end. ran is false if the task found nothing to do.
 func (r *runner) runTask(kind string, settings map[string]string) (ran bool, err error) {
 	// Tasks process only segments that have been uploaded to the deep store.
-	if err := r.await("SELECT count(*) = 0 FROM system.segments WHERE state IN ('ENDED', 'COMMITTED') AND " + r.segmentsOfTable()); err != nil {
+	if err := r.awaitUploads(); err != nil {
 		return false, err
 	}
 	name := r.name
@@ -150,11 +156,16 @@ func (r *runner) reindex(st step) error {
 // changes.
 func (r *runner) hasPendingChanges() bool { return r.tx != nil && len(r.tx.changes) > 0 }
 
+// catchUp makes later reads see the result of background work. Taking an advisory lock goes through
+// the controller, which makes the broker catch up with the cluster state.
+func (r *runner) catchUp() error {
+	_, err := execute(r.sessions[otherSession], "SELECT pg_advisory_xact_lock(1)")
+	return err
+}
+
 // readRows returns the committed rows of the node, after background work that may have changed them.
 func (r *runner) readRows() (rows []row, err error) {
-	// Taking an advisory lock goes through the controller. That makes the broker catch up with the
-	// cluster state, so the read below sees the result of the background work.
-	if _, err := execute(r.sessions[otherSession], "SELECT pg_advisory_xact_lock(1)"); err != nil {
+	if err := r.catchUp(); err != nil {
 		return nil, err
 	}
 	columns := r.committed.columns
@@ -317,6 +328,82 @@ func (r *runner) checkOutlivingView() error {
 	return r.check(otherSession, query{sql: "SELECT * FROM kept_" + r.name, eval: groups}, slices.Concat(r.committed.visible(), r.expired))
 }
 
+// deleteSegments deletes the oldest sealed segments through the HTTP API. Exactly their rows must
+// disappear, and later writes must be free to use their keys.
+func (r *runner) deleteSegments(st step) error {
+	endsSnapshots := r.supersedes() || r.model == dedupModel
+	if endsSnapshots && r.tx != nil {
+		return nil
+	}
+	if err := errors.Join(r.seal(st), r.catchUp(), r.awaitUploads()); err != nil {
+		return err
+	}
+	segments, err := execute(r.sessions[otherSession], "SELECT segment_name FROM system.segments "+
+		"WHERE state = 'DURABLE' AND "+r.segmentsOfTable()+" ORDER BY split_part(segment_name, '__', 3)::int") // by sequence number
+	if err != nil || len(segments) == 0 {
+		return err
+	}
+	var names []string
+	for _, segment := range segments[:1+st.seed.intn("segments", len(segments))] {
+		names = append(names, segment[0])
+	}
+	rows, err := r.rowsInSegments(names)
+	if err != nil {
+		return err
+	}
+	body, err := json.Marshal(names)
+	if err != nil {
+		return err
+	}
+	var response struct{ Warnings []string }
+	if err := r.request("POST /segments/"+r.name+"/delete", string(body), &response); err != nil {
+		return err
+	}
+	if len(response.Warnings) > 0 {
+		return fmt.Errorf("the deletion is incomplete: %s", response.Warnings)
+	}
+	for _, old := range filter(r.committed.rows, func(r row) bool { return r.tombstone }) {
+		if len(names) == len(segments) {
+			rows = append(rows, old)
+		} else { // no query shows which segment has a tombstone
+			r.frozenKeys[old.get(idColumn)] = true
+		}
+	}
+	if endsSnapshots {
+		r.forgetSnapshots()
+	}
+	r.coverage[st.op.name]++
+	return errors.Join(r.catchUp(), r.commit(otherSession, change{removed: rows}))
+}
+
+// rowsInSegments returns the visible rows of the model that the node stores in the named segments.
+func (r *runner) rowsInSegments(names []string) (rows []row, err error) {
+	columns := r.committed.columns
+	if _, err := execute(r.sessions[otherSession], "SET dialect = pinot"); err != nil {
+		return nil, err
+	}
+	stored, err := execute(r.sessions[otherSession], fmt.Sprintf("SELECT %s FROM %s WHERE $segmentName IN (%s) LIMIT 1000000",
+		join(columns, ", ", columnName), r.name, join(names, ", ", quote)))
+	if err != nil {
+		return nil, err
+	}
+	candidates := groupBy(r.committed.visible(), func(r row) string { return r.format(columns) })
+	for _, values := range stored {
+		key := strings.Join(values, "|")
+		if len(candidates[key]) == 0 {
+			return nil, wrongResult("the segments have a row that the model lacks: " + key)
+		}
+		rows, candidates[key] = append(rows, candidates[key][0]), candidates[key][1:]
+	}
+	_, err = execute(r.sessions[otherSession], "RESET dialect")
+	return rows, err
+}
+
+// forgetSnapshots stops later queries from reading the snapshots that were taken so far.
+func (r *runner) forgetSnapshots() {
+	r.history = slices.DeleteFunc(r.history, func(past pastState) bool { return strings.Contains(past.clause, "SNAPSHOT") })
+}
+
 // undrop drops the table and brings it back, which ends its earlier snapshots.
 func (r *runner) undrop(st step) error {
 	if r.tx != nil {
@@ -332,7 +419,7 @@ func (r *runner) undrop(st step) error {
 	if err != nil {
 		return err
 	}
-	r.history = slices.DeleteFunc(r.history, func(past pastState) bool { return strings.Contains(past.clause, "SNAPSHOT") })
+	r.forgetSnapshots()
 	r.coverage[st.op.name]++
 	return nil
 }

@@ -11,7 +11,8 @@
 // schema changes while a transaction is open. One operation also runs the two sessions in parallel.
 //
 // The model does not know about segments. Where the result depends on them, as for retention and
-// rollup, the runner checks that the outcome is a permitted one and then adopts it.
+// rollup, the runner checks that the outcome is a permitted one and then adopts it. Before it
+// deletes segments, it asks the node which rows they hold.
 //
 // The package contains only tests. CONTRIBUTING.md describes how to run them.
 package modeltest

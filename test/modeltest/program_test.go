@@ -124,6 +124,7 @@ var (
 		{"refresh", 2, func(d definition) bool { return d.model != temporalModel }, (*runner).refresh},
 		{"rollup", 8, func(d definition) bool { return d.model == appendModel && d.hasTimeColumn }, (*runner).rollup},
 		{"retention", 6, func(d definition) bool { return d.hasTimeColumn && d.model != hybridModel }, (*runner).expire},
+		{"delete segments", 4, func(d definition) bool { return d.model != temporalModel && d.model != hybridModel }, (*runner).deleteSegments},
 		{"move", 12, func(d definition) bool { return d.model == hybridModel }, (*runner).move},
 	}
 )

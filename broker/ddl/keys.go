@@ -142,7 +142,8 @@ func DuplicateRelationError(name string) *sqlerr.Error {
 }
 
 // checkNotRelation rejects the declared name of a key if a relation has it, because it also names the
-// key's index. The keys of other tables may have the name, because a clone keeps the names of its keys.
+// key's index. The keys of other tables may have the name, so that every dump can be restored: the
+// HTTP API gives a key its default name even if a renamed table still has that name.
 func (t *Table) checkNotRelation(declared string) error {
 	if t.IsRelation != nil && t.IsRelation(declared) {
 		return DuplicateRelationError(declared)

@@ -24,6 +24,7 @@ type Stream struct {
 	parts          map[uint32]*partition // partitions by ID; nil while the stream is deleted
 	err            error                 // injected error
 	maxRandomBatch int                   // maximum random batch size; 0 for full batches
+	lagFactor      int                   // see ScaleLag
 	changed        chan struct{}
 }
 
@@ -39,7 +40,7 @@ var _ ingest.Source = (*Stream)(nil)
 
 // NewStream returns a stream with partitions 0..n-1.
 func NewStream(n int) *Stream {
-	s := &Stream{changed: make(chan struct{})}
+	s := &Stream{lagFactor: 1, changed: make(chan struct{})}
 	s.Recreate(n)
 	return s
 }
@@ -102,6 +103,9 @@ func (s *Stream) Replace(part uint32, i int, value string) {
 // RandomizeBatches makes each fetch return between 1 and most records, so that replicas see
 // different batch boundaries.
 func (s *Stream) RandomizeBatches(most int) { s.update(func() { s.maxRandomBatch = most }) }
+
+// ScaleLag multiplies the lag that batches report, so that a few unread records count as a backlog.
+func (s *Stream) ScaleLag(factor int) { s.update(func() { s.lagFactor = factor }) }
 
 // AddPartition adds a partition that succeeds the given parents.
 func (s *Stream) AddPartition(part uint32, parents ...uint32) {
@@ -289,7 +293,7 @@ func (r *reader) unreadable(p *partition) error {
 func (r *reader) batch(p *partition, to int) *ingest.RawBatch {
 	from := r.next
 	b := &ingest.RawBatch{
-		Next: offset(to), HighWatermark: offset(len(p.records)), Lag: int64(len(p.records) - to),
+		Next: offset(to), HighWatermark: offset(len(p.records)), Lag: int64((len(p.records) - to) * r.s.lagFactor),
 		Offset: func(i int) ingest.Offset { return offset(from + i) },
 	}
 	b.Records = slices.Clone(p.records[from:to])

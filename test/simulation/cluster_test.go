@@ -273,6 +273,7 @@ func (c *cluster) CreateTopic(table string, partitions int) string {
 	s := servertest.NewStream(partitions)
 	// Randomize fetch sizes, so that the replicas of a partition see different batch boundaries.
 	s.RandomizeBatches(20)
+	s.ScaleLag(c.settings.lagFactor)
 	c.streams.Store(table, s)
 	return fmt.Sprintf("stream = kafka, stream.brokers = 'stream:9092', stream.topic = '%s'", table)
 }

@@ -30,6 +30,8 @@ type settings struct {
 	disaster     string // a key of disasters
 	// openSegmentBytes is node.Config.OpenSegmentBytes. A small value makes servers close and reopen segments.
 	openSegmentBytes int64
+	// lagFactor scales the lag of streams. Without it, consumers never fall far enough behind to have a backlog.
+	lagFactor int
 }
 
 func chooseSettings(seed uint64) settings {
@@ -56,6 +58,7 @@ func chooseSettings(seed uint64) settings {
 	s.trimsStreams = s.replication != 1 && pick(rng, true, false)
 	s.encrypted = pick(rng, true, false, false)
 	s.openSegmentBytes = pick[int64](rng, 0, 64<<10)
+	s.lagFactor = pick(rng, 1, 1000)
 	return s
 }
 

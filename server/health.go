@@ -36,10 +36,16 @@ func (s *Server) awaitsStream(seg *pb.Segment) bool {
 	return noFile && s.consumers.StreamUnreachable(seg.TableId, seg.Partition)
 }
 
+// isSuspended reports whether a segment waits for its table's encryption key, or for disk space for its key index.
+// One such table must block neither readiness nor the end of startup.
+func (s *Server) isSuspended(t *clusterview.Table, seg *pb.Segment) bool {
+	return instance.TableLocked(t) || s.keys.Paused(seg)
+}
+
 func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	h := s.segments.Get(seg.Name)
 	switch {
-	case instance.TableLocked(t), s.keys.Paused(seg): // one table that lacks its encryption key or disk space must not block readiness
+	case s.isSuspended(t, seg):
 		return false
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.IsSealed() || !h.Indexed(seg)

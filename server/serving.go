@@ -162,11 +162,11 @@ func (s *Server) finishStartup(list instance.Worklist) {
 }
 
 // pendingAtStartup looks for previously serving replicas that are not ready yet, except those that
-// failed to load or have a paused key index. It reports whether any is sealed, and otherwise counts the consuming ones.
+// failed to load or are suspended. It reports whether any is sealed, and otherwise counts the consuming ones.
 func (s *Server) pendingAtStartup(list instance.Worklist) (sealed bool, consuming int) {
 	for t, seg := range s.assigned(list) {
 		_, good := s.canServe(seg)
-		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) || s.keys.Paused(seg) {
+		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) || s.isSuspended(t, seg) {
 			continue
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {

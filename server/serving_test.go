@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -100,6 +101,39 @@ func testStartingEndsAfterBacklog(t *testing.T) {
 	c.awaitEvents(22_010)
 	eventually(t, "startup has finished", func() bool { return !c.srv.env.Starting.Load() })
 	c.awaitServedBy(c.id)
+}
+
+// A server does not load a table whose encryption key is unavailable, so its startup must not wait for that table.
+func TestStartingEndsWithLockedTable(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1, func(_ *cluster, cfg *controller.Config) { cfg.KeyCheck = time.Hour })
+		c.start()
+		c.makeTable(1, 100, "")
+		c.add(0, 0, 150)
+		c.awaitDurable(1)
+		time.Sleep(5 * time.Second) // the first check of the keys would unlock the table
+		setLocked := func(locked bool) {
+			lock := &pb.DisableTable{TableId: c.ctl.State().TableByName("events").Id, Disabled: locked, Key: "k"}
+			if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		setLocked(true)
+		c.restart()
+		eventually(t, "the server is ready", c.isReady)
+		c.awaitStarted()
+		c.awaitServedBy()
+		setLocked(false)
+		c.awaitEvents(150)
+		c.awaitServedBy(c.id)
+	})
+}
+
+// awaitStarted waits until the server has finished starting.
+func (c *cluster) awaitStarted() {
+	c.t.Helper()
+	time.Sleep(startGrace)
+	eventually(c.t, "startup has finished", func() bool { return !c.srv.env.Starting.Load() })
 }
 
 // When a server loads a segment, it warms up the recently queried columns by reading them. That

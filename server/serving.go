@@ -164,9 +164,17 @@ func (s *Server) finishStartup(list instance.Worklist) {
 // pendingAtStartup looks for previously serving replicas that are not ready yet, except those that
 // failed to load or are suspended. It reports whether any is sealed, and otherwise counts the consuming ones.
 func (s *Server) pendingAtStartup(list instance.Worklist) (sealed bool, consuming int) {
+	// A key index stops at a segment that failed to load, so the later segments of its partition cannot become ready.
+	blocked := map[instance.PartitionID]bool{}
+	for t, seg := range s.assigned(list) {
+		if t.Def != nil && t.Def.Model().HasKeyIndex() && s.segments.Get(seg.Name) == nil && s.env.Tasks.Failed(seg.Name) {
+			blocked[instance.IDOf(seg).PartitionID] = true
+		}
+	}
 	for t, seg := range s.assigned(list) {
 		_, good := s.canServe(seg)
-		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) || s.isSuspended(t, seg) {
+		if t.Def == nil || good || !slices.Contains(clusterstate.Serving(seg), s.env.Instance.Id) || s.env.Tasks.Failed(seg.Name) || s.isSuspended(t, seg) ||
+			blocked[instance.IDOf(seg).PartitionID] {
 			continue
 		}
 		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {

@@ -136,6 +136,28 @@ func (c *cluster) awaitStarted() {
 	eventually(c.t, "startup has finished", func() bool { return !c.srv.env.Starting.Load() })
 }
 
+// The key index stops at a segment that cannot be loaded, so startup must not wait for the later ones either.
+func TestStartingEndsWithLostUpsertSegment(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := startKeyed(t, 1, 2, keyedFull)[0]
+		for i := range 2 {
+			c.stream.Add(0, `{"user":"a","n":1,"at":1}`, `{"user":"b","n":2,"at":1}`)
+			c.awaitDurable(i + 1)
+		}
+		c.awaitServedBy(c.id)
+		oldest := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		c.srv.Close()
+		mustRemove(t, c.srv.env.SegmentPath(oldest.TableId, oldest.Name))
+		c.deep.failReads.Store(true)
+		c.start()
+		c.awaitStarted()
+		c.awaitServedBy()
+		c.deep.failReads.Store(false)
+		c.awaitTotal(2, 3)
+		c.awaitServedBy(c.id)
+	})
+}
+
 // When a server loads a segment, it warms up the recently queried columns by reading them. That
 // detects corruption before any query runs.
 func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }

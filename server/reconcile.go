@@ -218,6 +218,14 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstor
 	switch consuming := seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING; {
 	case h == nil && instance.TableLocked(t):
 		return false
+	case h != nil && s.lostConsumer(h):
+		s.env.StartSegmentTask(metrics.StepOpen, seg, func(context.Context) error {
+			if s.segments.Get(seg.Name) == h {
+				s.segments.Remove(seg.Name) // the next pass restores its rows from the journal
+			}
+			return nil
+		})
+		return false
 	case consuming:
 		if h == nil {
 			s.consumers.StartConsumer(t, seg)
@@ -253,6 +261,13 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstor
 		s.env.RecordDeepStoreResult(s.env.Ctx, nil)
 	}
 	return !s.env.Tasks.Failed(seg.Name)
+}
+
+// lostConsumer reports whether a segment's consumer has exited without sealing it. DROP TABLE stops the consumers,
+// and UNDROP TABLE can follow before their segments have been dropped.
+func (s *Server) lostConsumer(h *segstore.Handle) bool {
+	// The order matters: a consumer that completes its segment seals it before it exits.
+	return s.consumers.Consumer(h.Name) == nil && !h.IsSealed() && !s.env.Draining.Load()
 }
 
 // staysSettled reports whether a durable segment without a next step needs no attention before the

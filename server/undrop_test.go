@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // dropAndUndrop drops a table, calls meanwhile and undrops the table.
@@ -41,6 +42,41 @@ func TestServerMissesDrop(t *testing.T) {
 		c.awaitEvents(450)
 		eventually(t, "another durable segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)) > 2 })
 		c.checkContiguous()
+	})
+}
+
+// slowOpens is a disk on which journals cannot be opened while the gate is held.
+type slowOpens struct {
+	vfs.FS
+	gate
+}
+
+func (d *slowOpens) Open(name string) (vfs.File, error) {
+	if strings.Contains(name, "events__") {
+		d.RLock()
+		defer d.RUnlock()
+	}
+	return d.FS.Open(name)
+}
+
+// The drop stops a consumer that is still replaying its journal, and the undrop keeps its segment from being dropped.
+func TestUndropDuringJournalReplay(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 100, "")
+		c.add(0, 0, 50)
+		c.awaitEvents(50)
+		disk := &slowOpens{FS: vfs.OS}
+		c.fs = disk
+		c.srv.Close()
+		resume := disk.hold(t)
+		c.start()
+		time.Sleep(5 * time.Second)
+		c.dropAndUndrop("events", func() { time.Sleep(5 * time.Second) })
+		time.Sleep(5 * time.Second)
+		resume()
+		c.add(0, 50, 100)
+		c.awaitEvents(150)
+		c.awaitDurable(1)
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -147,6 +148,49 @@ func TestReplayWarnsOfPurgedRows(t *testing.T) {
 			t.Error("resuming from the start does not warn")
 		}
 		c.awaitEvents(100)
+	})
+}
+
+// A busy table has a segment to expire in every retention pass, so it always has a retired one. A purge waits
+// only for those that may have purged rows.
+func TestPurgeEndsWhileSegmentsExpire(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const segments = 12
+		c := newCluster(t, 1, 10, "")
+		c.startMinion()
+		for i := range segments {
+			c.add(0, 10*i, 10)
+			c.awaitDurable(i + 1)
+		}
+		sealed := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
+		expire := func(seg *pb.Segment) {
+			cmd := &pb.DeleteSegments{TableId: seg.TableId, Segments: []string{seg.Name}, Reason: clusterstate.ReasonRetention, Retain: true}
+			if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		expire(sealed[0])
+		c.post("/v1/tables/events/purge", `{"where":"n IN (0, 119)"}`, http.StatusOK)
+		var purge *pb.Job
+		for _, seg := range sealed[1 : segments-1] {
+			expire(seg)
+			for range 50 {
+				time.Sleep(time.Second)
+				st := c.ctl.State()
+				for job := range st.Jobs() {
+					if job.Kind == clusterstate.JobPurge {
+						purge = job
+					}
+				}
+				if purge.Status == pb.JobStatus_JOB_DONE {
+					if st.Segment(sealed[0].Name) != nil || st.Segment(sealed[segments-1].Name) != nil {
+						t.Error("the purge has left a segment with purged rows")
+					}
+					return
+				}
+			}
+		}
+		t.Errorf("the purge is still %s: %s", purge.Status, purge.Progress)
 	})
 }
 

@@ -1,6 +1,7 @@
 package gc
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -49,6 +50,8 @@ type purgeProgress struct {
 	// Served bounds the rows that queries may have seen before the purge; see measureEnds. It is complete once Measured is true.
 	Served   streamEnds `json:"served,omitempty"`
 	Measured bool       `json:"measured,omitempty"`
+	// CleanIndex is the log index at which no visible segment had rows to purge. It is set in the phase DELETING.
+	CleanIndex uint64 `json:"cleanIndex,omitempty"`
 }
 
 // CheckUpsertPurge rejects purging an upsert table while ingestion could copy purged values from
@@ -178,8 +181,8 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 	}
 	// Deleting the old files takes minutes. The table is scanned again only afterwards.
 	if last.Phase == "DELETING" {
-		if detail := undeleted(st, job); detail != "" {
-			p.Phase, p.Detail = last.Phase, detail
+		if detail := undeleted(st, job, last.CleanIndex); detail != "" {
+			p.Phase, p.Detail, p.CleanIndex = last.Phase, detail, last.CleanIndex
 			return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
 		}
 	}
@@ -202,7 +205,8 @@ func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 			return nil, err
 		}
 	default:
-		p.Phase, p.Detail = "DELETING", undeleted(st, job)
+		p.CleanIndex = cmp.Or(last.CleanIndex, st.Index)
+		p.Phase, p.Detail = "DELETING", undeleted(st, job, p.CleanIndex)
 		if p.Detail == "" {
 			return purgeUpdate(job, p, pb.JobStatus_JOB_DONE), nil
 		}
@@ -265,8 +269,7 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
 	}
 	for seg := range st.TableSegments(job.TableId) {
-		// Log indexes decide where they can, because the controllers that stamp commands have different clocks.
-		there := seg.VisibleIndex < job.Number || seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
+		there := hasOlderRows(seg, job)
 		made := seg.EndReason == "task" && min(seg.Load, seg.VisibleIndex) > job.Number // a restored segment's Load can be a placeholder
 		// Row sequence numbers also cover rows that were committed but not yet in
 		// a segment when the job began. A temporal table has no other rows.
@@ -310,11 +313,19 @@ func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job 
 	return todo, waits, err
 }
 
+// hasOlderRows reports whether a segment predates a job, or has rows that were re-ingested.
+func hasOlderRows(seg *pb.Segment, job *pb.Job) bool {
+	// Log indexes decide where they can, because the controllers that stamp commands have different clocks.
+	return seg.VisibleIndex < job.Number || seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
+}
+
 // undeleted describes a file with purged rows that has not been deleted yet. It returns "" if there
-// is none.
-func undeleted(st *state.State, job *pb.Job) string {
+// is none. cleanIndex is purgeProgress.CleanIndex.
+func undeleted(st *state.State, job *pb.Job, cleanIndex uint64) string {
 	for seg := range st.RetiredSegments() {
-		if seg.TableId == job.TableId {
+		// Retention can retire segments faster than they are dropped, so the purge must not wait for those without purged rows.
+		clean := seg.RetiredIndex > cleanIndex && (seg.VisibleIndex <= cleanIndex || !hasOlderRows(seg, job))
+		if seg.TableId == job.TableId && !clean {
 			return "segment " + seg.Name + " is retained for queries that started before it was replaced"
 		}
 	}

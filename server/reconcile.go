@@ -145,7 +145,7 @@ func (s *Server) reconcile(list instance.Worklist) (unsettled int) {
 	s.keys.Reconcile(st, changed, periodic)
 	s.reconcileServing(list)
 	s.finishStartup(list)
-	s.wipe(st)
+	s.wipe(list)
 	// Heartbeats no longer look at a settled segment, so have its final report sent.
 	s.reports.invalidate(settled...)
 	unsettled = s.env.Unsettled.Settle(list, settled)
@@ -182,6 +182,8 @@ func (s *Server) reconcileSegments(list instance.Worklist) (settled []instance.S
 			h.SeenInState = true
 		}
 		switch {
+		case seg == nil && s.env.Tasks.Busy(item.Name):
+			// The deleted segment may have files until its task has ended, and a wipe must wait for that.
 		case !assigned && h == nil:
 			s.jsonPaths.forget(item.Name)
 			s.consumers.ForgetSegment(item.Name)

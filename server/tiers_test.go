@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -178,6 +180,35 @@ func testTierTakenBackMovesNothing(t *testing.T) {
 	if n := tc.store.ranges.Load(); n != 0 {
 		t.Errorf("%d footers were read", n)
 	}
+}
+
+// A server keeps the file of a deleted segment until the segment's task has ended, which can take hours.
+func TestWipeWaitsForFilesOfBusySegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		tc := newTiered(t)
+		seg := tc.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		for range cap(tc.srv.sealed.TierSlots) {
+			tc.srv.sealed.TierSlots <- struct{}{}
+		}
+		eventually(t, "the tier move is waiting", func() bool { return tc.srv.env.Tasks.Busy(seg.Name) })
+		tc.startMinion()
+		tc.post("/v1/tables/events/purge", `{"where":"n = 0"}`, http.StatusOK)
+		time.Sleep(90 * time.Second)
+		eventually(t, "the segment is deleted", func() bool { return tc.ctl.State().Segment(seg.Name) == nil })
+		tc.call("POST", "/v1/wipe", nil)
+		wiped := func() bool { return clusterstate.RunningWipeJob(tc.ctl.State().Jobs()) == nil }
+		checkFile := func() {
+			t.Helper()
+			if _, err := os.Stat(tc.srv.env.SegmentPath(seg.TableId, seg.Name)); err == nil && wiped() {
+				t.Fatal("the wipe has finished, but the file with the purged row remains")
+			}
+		}
+		time.Sleep(30 * time.Second)
+		checkFile()
+		<-tc.srv.sealed.TierSlots
+		eventually(t, "the wipe is done", wiped)
+		checkFile()
+	})
 }
 
 func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {

@@ -3,21 +3,23 @@ package server
 import (
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/server/instance"
 )
 
 // wipe performs this server's part of a job that erases all traces of purged rows from disk: index
 // keys and orphaned files. Only the reconcile loop calls it.
-func (s *Server) wipe(st *clusterview.State) {
+func (s *Server) wipe(list instance.Worklist) {
+	st := list.State
 	job := clusterstate.RunningWipeJob(maps.Values(st.Jobs))
 	if job == nil || job.Number <= s.wiped.Load() {
 		return
 	}
-	if !s.keys.PurgesApplied(st) || !s.feeds.UploadsSettled(job.Number) {
-		return // retry on a later reconcile pass, once the primary-key indexes are rebuilt and the uploads have ended
+	if !s.keys.PurgesApplied(st) || !s.feeds.UploadsSettled(job.Number) || s.hasDeletedSegments(list) {
+		return // a later reconcile pass retries
 	}
 	s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros))
 	s.env.StartTask("wipe", func(context.Context) error {
@@ -30,5 +32,19 @@ func (s *Server) wipe(st *clusterview.State) {
 		s.wiped.Store(job.Number)
 		s.env.RequestHeartbeat()
 		return nil
+	})
+}
+
+// hasDeletedSegments reports whether a deleted segment is still open or has a task. A sweep would skip its files.
+func (s *Server) hasDeletedSegments(list instance.Worklist) bool {
+	return slices.ContainsFunc(list.Segments, func(item instance.WorkItem) bool {
+		if list.State.Segment(item.Table, item.Name) != nil {
+			return false
+		}
+		h := s.segments.Get(item.Name)
+		if h != nil {
+			return !s.aheadOfView(list.State, h)
+		}
+		return s.env.Tasks.Busy(item.Name)
 	})
 }

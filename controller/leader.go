@@ -213,19 +213,15 @@ func (c *Controller) runReconcileLoop(ctx context.Context) {
 			err = errors.Join(err, runDuties(ctx, c.usage.EnforceQuotas, c.gc.AdvanceHorizons, c.liveness.RemoveUnresponsive,
 				c.backups.ExpireDroppedTables))
 		case <-loads.C:
-			if err = runDuties(ctx, c.reconcileLoads, c.tables.DropPending); err == nil {
-				err = runDuties(ctx, pruneDeleted)
-			}
+			err = runDuties(ctx, c.reconcileLoads, c.tables.DropPending, pruneDeleted)
 		case <-keys.C:
 			err = runDuties(ctx, c.offsets.PauseIfKeysOverlap)
 		case <-rewrites:
 			rewrites, err = c.hurryRewrites(ctx)
 		case <-jobs.C:
 			rewrites = time.After(0)
-			if err = runDuties(ctx, c.jobs.StepAll, c.boundaries.Reconcile); err == nil && gc.IsErasing(c.State()) {
-				if err = runDuties(ctx, c.gc.DropRetired); err == nil {
-					err = runDuties(ctx, pruneDeleted)
-				}
+			if err = runDuties(ctx, c.jobs.StepAll, c.boundaries.Reconcile); gc.IsErasing(c.State()) {
+				err = errors.Join(err, runDuties(ctx, c.gc.DropRetired, pruneDeleted))
 			}
 		case <-ctx.Done():
 			return

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -74,6 +75,45 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 	if left := l.objects(); len(left) != 1 {
 		t.Errorf("remaining objects: %v, want one", left)
 	}
+}
+
+// An object that cannot be deleted, for example under a legal hold, must not stop the leader's other cleanup.
+func TestUndeletableLeftoverStopsNothingElse(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t, func(c *Config) {
+			c.Now = time.Now
+			c.DeepStore = objstore.WithHooks(c.DeepStore, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, key string) error {
+				if op == objstore.OpDelete && strings.HasSuffix(key, "held.seg") {
+					return errors.New("access denied")
+				}
+				return nil
+			}})
+		})
+		var last string
+		for _, name := range []string{"held.seg", "free.seg"} {
+			load := l.begin(name, "append")
+			last = loads.KeyPrefix("events", load.ID) + name
+			if err := l.deep.Put(t.Context(), last, strings.NewReader("x"), 1); err != nil {
+				t.Fatal(err)
+			}
+			l.stage(load.ID, "staged", 1)
+			if _, err := l.loads.Abort(t.Context(), &pb.AbortLoad{Load: load.ID, Reason: "by test"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for range 10 {
+			if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, AppliedIndex: l.State().Index}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(loads.Period)
+		}
+		if _, err := l.deep.Head(t.Context(), last); err == nil {
+			t.Error("the leftover of the later load remains")
+		}
+		for seg := range l.State().Deleted() {
+			t.Errorf("the tombstone of segment %s remains", seg.Name)
+		}
+	})
 }
 
 func newLoader(t *testing.T, options ...func(*Config)) *loader {

@@ -272,6 +272,7 @@ func (mgr *Manager) AbortIdle(ctx context.Context) error {
 func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var done []uint64
+	var failure error // a lasting error of one load must not stop the cleanup of the others
 	for l := range st.Loads() {
 		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned || !mgr.Archive.IsArchivedUntil(time.UnixMicro(l.FinishedMicros)) {
 			continue
@@ -280,15 +281,16 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 			continue
 		}
 		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
-			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
+			failure = fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
+			continue
 		}
 		done = append(done, l.Id)
 	}
 	if len(done) == 0 {
-		return nil
+		return failure
 	}
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MarkLoadsCleaned{MarkLoadsCleaned: &pb.MarkLoadsCleaned{Loads: done}}})
-	return err
+	return errors.Join(failure, err)
 }
 
 func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l *pb.Load) error {

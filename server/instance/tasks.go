@@ -149,8 +149,8 @@ func (t *TaskSet) Busy(name string) bool {
 	return t.m[name] != nil && t.m[name].running
 }
 
-// Failures returns the last error of each failed task that keep accepts, and discards the other
-// failures.
+// Failures returns the last error of each failed task that keep accepts. It discards the other
+// failures once it is clear that their tasks are not being retried.
 func (t *TaskSet) Failures(keep func(name string) bool) map[string]error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -160,7 +160,7 @@ func (t *TaskSet) Failures(keep func(name string) bool) map[string]error {
 		case x.err == nil:
 		case keep(name):
 			out[name] = x.err
-		case !x.running:
+		case !x.running && time.Since(x.retryAt) > lastRetry:
 			delete(t.m, name)
 		}
 	}

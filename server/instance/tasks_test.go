@@ -42,7 +42,12 @@ func TestTaskBackoff(t *testing.T) {
 			t.Error("a cleared task is still backing off")
 		}
 		ts.End("a", boom)
-		if ts.Failures(func(string) bool { return false }); len(ts.m) != 0 {
+		unreported := func(string) bool { return false }
+		if ts.Failures(unreported); ts.Begin("a") {
+			t.Error("a task whose failure is not reported has lost its backoff")
+		}
+		time.Sleep(3 * lastRetry)
+		if ts.Failures(unreported); len(ts.m) != 0 {
 			t.Error("the failure of a segment that is gone is kept")
 		}
 		ts.Begin("a")

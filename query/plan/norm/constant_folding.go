@@ -39,9 +39,14 @@ type evaluator struct {
 }
 
 func (ev *evaluator) value(e plan.Expr) (column.Value, error) {
+	if c, ok := e.(*plan.Const); ok {
+		return c.Value, nil
+	}
+	// Each node can copy a large value, and AND and OR continue after an error.
+	if err := ev.ctx.Canceled(); err != nil {
+		return column.Value{}, err
+	}
 	switch e := e.(type) {
-	case *plan.Const:
-		return e.Value, nil
 	case *plan.Call:
 		return ev.call(e)
 	case *plan.Cast:
@@ -93,9 +98,6 @@ func (ev *evaluator) call(e *plan.Call) (_ column.Value, err error) {
 	}
 	if null && !e.Fn.NullCall {
 		return column.NullValue(e.Typ), nil
-	}
-	if err := ev.ctx.Canceled(); err != nil {
-		return column.Value{}, err
 	}
 	// Kernels learn of a cancellation from the accounts of their vectors.
 	args, out := (&column.Batch{N: 1, Cols: args}).Attached(memory).Cols, column.NewCharged(memory, e.Typ, 1)
@@ -300,6 +302,9 @@ func (ev *evaluator) in(e *plan.In) (column.Value, error) {
 		return column.NullValue(schema.Bool), err
 	}
 	for i := range e.List.N {
+		if err := ev.ctx.Canceled(); err != nil { // a comparison can read all of a large value
+			return column.Value{}, err
+		}
 		if pgtype.CompareValues(v, e.List.Value(i)) == 0 {
 			return column.BoolValue(!e.Negated), nil
 		}

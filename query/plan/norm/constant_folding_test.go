@@ -228,3 +228,21 @@ func TestCanceledStatementFoldsNothing(t *testing.T) {
 		t.Error("a canceled statement has folded the expression")
 	}
 }
+
+// filterMv evaluates a whole predicate at once, and each call in it copies the element.
+func TestCanceledEvaluationCopiesNoArguments(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	equal, err := plan.ResolveExact("=", []schema.Type{schema.Text, schema.Text}, fn.Postgres)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const elementBytes = 1 << 20
+	args := []plan.Expr{&plan.Const{Value: column.TextValue(strings.Repeat("x", elementBytes))}, &plan.Const{Value: column.TextValue("y")}}
+	e := &plan.Or{Args: slices.Repeat([]plan.Expr{&plan.Call{Fn: equal, Args: args, Typ: schema.Bool}}, 100)}
+	before := testutil.AllocatedBytes()
+	_, err = norm.Evaluate(&fn.Context{Context: ctx}, e, true)
+	if allocated := testutil.AllocatedBytes() - before; sqlerr.Code(err) != sqlerr.QueryCanceled || allocated > 10*elementBytes {
+		t.Errorf("got %v after allocating %d bytes", err, allocated)
+	}
+}

@@ -200,6 +200,8 @@ type runner struct {
 	charged         []string // names of the tables for which quotas have already counted this query
 	commit          uint64   // commit at which temporal tables were read
 	readNonTemporal bool     // the query read a non-temporal table
+
+	named map[string]*snapshot.Snapshot // the results of explicitSnapshot, by identifier
 }
 
 // pinned returns the cluster state captured at the query's first read, so that all leaves see the

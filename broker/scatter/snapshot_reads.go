@@ -229,16 +229,26 @@ func frozenBetween(then, now *clusterview.State, table uint32) bool {
 }
 
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
+// Leaves share the result, because the statement has paid for an identifier only once.
 func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 	name := cmp.Or(leaf.AsOf, r.opt.Snapshot)
 	if name == "" {
 		return nil, nil
 	}
-	snap, err := snapshot.Parse(name)
-	if err == nil {
-		err = snap.Check(r.pinned().ClusterID)
+	cluster := r.pinned().ClusterID
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.named[name] == nil {
+		snap, err := snapshot.Parse(name)
+		if err != nil {
+			return nil, err
+		}
+		if r.named == nil {
+			r.named = map[string]*snapshot.Snapshot{}
+		}
+		r.named[name] = snap
 	}
-	return snap, err
+	return r.named[name], r.named[name].Check(cluster)
 }
 
 // tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it

@@ -88,7 +88,18 @@ func versionOfTag(st *clusterview.State, name string, present uint64) *version {
 		}
 		v.defs[id] = d
 	}
+	const mapEntryBytes = 48
+	chargePlanning(mapEntryBytes * len(v.defs)) // a statement can keep a version for every tag
 	return v
+}
+
+// chargePlanning calls plan.Charge for the statement that is being planned, and reports whether there is one.
+func chargePlanning(bytes int) bool {
+	ctx := plan.Current()
+	if ctx != nil {
+		plan.Charge(ctx, bytes)
+	}
+	return ctx != nil
 }
 
 func hiddenName(name string, id uint32) string { return fmt.Sprintf("%s#%d", name, id) }
@@ -158,10 +169,8 @@ func (v *version) catalog(r *Resolver) (*catalog.Catalog, error) {
 		return v.built, nil
 	}
 	// A statement can name any number of tags, and gets a catalog for each of them.
-	planning := plan.Current()
 	charge := func(bytes int) {
-		if planning != nil {
-			plan.Charge(planning, bytes)
+		if chargePlanning(bytes) {
 			r.CatalogBytes += int64(bytes)
 		}
 	}

@@ -1,6 +1,8 @@
 package pastcatalog
 
 import (
+	"context"
+	"crypto/sha256"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -139,5 +141,36 @@ func TestGroupByDefinition(t *testing.T) {
 		if got := fmt.Sprint(r.GroupByDefinition(plan.RelationRef{Name: view, Current: rel})); got != want {
 			t.Errorf("%s: got %s, want %s", view, got, want)
 		}
+	}
+}
+
+// Grouping visits each tag, and the definitions of everything that the view reads at that tag.
+func TestGroupByDefinitionObservesLimits(t *testing.T) {
+	src := newSource(newState())
+	current := catalog.New(src.Catalog)
+	rel, err := current.Relation(t.Context(), "", "dependent", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref := plan.RelationRef{Name: "dependent", Current: rel}
+	attach := func() *Resolver { return src.Attach(&plan.Options{SearchPath: []string{schema.PublicSchema}}, current) }
+
+	r := attach()
+	if key := r.fingerprint(r.tag(""), ref); len(key) != sha256.Size {
+		t.Errorf("the fingerprint has %d bytes, so it grows with the definitions", len(key))
+	}
+	r.tagEpochs()
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	_ = plan.Interruptible(&fn.Context{Context: canceled}, func() error {
+		t.Errorf("a canceled statement has computed the groups %v", r.GroupByDefinition(ref))
+		return nil
+	})
+	err = plan.Interruptible(&fn.Context{Context: t.Context(), Memory: resource.NewAccount(10)}, func() error {
+		attach().GroupByDefinition(ref)
+		return nil
+	})
+	if sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 }

@@ -2,10 +2,10 @@ package pastcatalog
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -73,10 +73,10 @@ func (r *Resolver) GroupByDefinition(ref plan.RelationRef) (groups [][]string) {
 	return groups
 }
 
-// fingerprint identifies the tables, and the definitions of the views and functions, that a query on ref
+// fingerprint returns a hash of the tables, and the definitions of the views and functions, that a query on ref
 // uses in v. As in such a query, an object that v lacks has its latest definition.
 func (r *Resolver) fingerprint(v *version, ref plan.RelationRef) string {
-	var out strings.Builder
+	out := sha256.New()
 	latest, seen := r.tag(""), map[uint32]bool{}
 	for queue := []*pb.Definition{cmp.Or(r.definitionIn(v, ref), r.definitionIn(latest, ref))}; len(queue) > 0; queue = queue[1:] {
 		d := queue[0]
@@ -84,10 +84,11 @@ func (r *Resolver) fingerprint(v *version, ref plan.RelationRef) string {
 			continue
 		}
 		seen[d.Id] = true
-		fmt.Fprintln(&out, d.Id)
+		fmt.Fprintln(out, d.Id)
 		if d.Kind == clusterstate.KindTable {
 			continue
 		}
+		chargePlanning(0) // checks for cancellation, because each epoch reads the same definitions again
 		out.Write(d.Body)
 		var body catalog.Definition
 		_ = json.Unmarshal(d.Body, &body) // binding the definition reports the error
@@ -95,7 +96,7 @@ func (r *Resolver) fingerprint(v *version, ref plan.RelationRef) string {
 			queue = append(queue, cmp.Or(v.defs[used.ID], latest.defs[used.ID]))
 		}
 	}
-	return out.String()
+	return string(out.Sum(nil))
 }
 
 // ValidTime implements plan.TagCatalog.

@@ -3,6 +3,7 @@ package locks
 import (
 	"context"
 	"errors"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -441,8 +442,8 @@ func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bo
 
 const (
 	largeCommandBytes = 16 << 10
-	// A user's commands in flight share slotsPerUser slots. A request for rows takes one for each
-	// segment, and a large command takes half of them.
+	// A user's commands in flight share slotsPerUser slots. A request takes one, or one for each
+	// segment with rows, and a large command takes half of them.
 	slotsPerUser = 64
 )
 
@@ -455,6 +456,9 @@ func (h *Holder) update(ctx context.Context, change *pb.UpdateLocks) (pb.LockOut
 		if isRowLock(l) {
 			slots++
 		}
+	}
+	if len(change.GetSession().GetRequested()) > 0 {
+		slots = max(slots, 1) // the controllers compare a request with all locks
 	}
 	if logBytes(change) > largeCommandBytes {
 		slots = max(slots, slotsPerUser/2)
@@ -526,6 +530,8 @@ func requestError(ctx context.Context, err error) error {
 	case errors.Is(err, api.ErrConflict), errors.Is(err, api.ErrNotFound):
 		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update: %w", err).
 			WithHint("The transaction might succeed if retried.")
+	case errors.Is(err, &api.Error{Code: http.StatusInsufficientStorage}):
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "could not obtain lock: %w", err)
 	}
 	return sqlerr.New(sqlerr.CannotConnectNow, "could not obtain lock: %w", err)
 }

@@ -416,3 +416,24 @@ func TestStatusIsComputedOnce(t *testing.T) {
 		t.Errorf("got the separate lists %v and %v", first, second)
 	}
 }
+
+func TestRequestsForAdvisoryLocksTakeTurns(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		one := (&cluster{t: t, st: state.New()}).newBroker("one")
+		var inFlight atomic.Int32
+		propose := one.cfg.Propose
+		one.cfg.Propose = func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if n := inFlight.Add(1); n == slotsPerUser+1 {
+				t.Errorf("more than %d requests are in flight", slotsPerUser)
+			}
+			defer inFlight.Add(-1)
+			time.Sleep(time.Millisecond)
+			return propose(ctx, cmd)
+		}
+		var wg sync.WaitGroup
+		for key := range int64(2 * slotsPerUser) {
+			wg.Go(func() { tryLock(t, one.newSession(), key, true) })
+		}
+		wg.Wait()
+	})
+}

@@ -15,8 +15,22 @@ import (
 
 // lockSet indexes the locks that a session wants.
 type lockSet struct {
-	byTable  map[uint32][]*pb.Lock
-	byTarget map[lockTarget][]*pb.Lock
+	byTable  map[uint32][]*comparedLock
+	byTarget map[lockTarget][]*comparedLock
+}
+
+// comparedLock is a lock that is compared with many others.
+type comparedLock struct {
+	*pb.Lock
+	parsed *roaring.Bitmap // Rows, parsed on first use
+	steps  int             // the work of passing this lock to lockSet.conflicts; see maxDeadlockSteps
+}
+
+func (l *comparedLock) rows() *roaring.Bitmap {
+	if l.parsed == nil {
+		l.parsed = parseRows(l.Rows)
+	}
+	return l.parsed
 }
 
 // lockTarget is an advisory key, a table or a segment.
@@ -26,22 +40,32 @@ type lockTarget struct {
 }
 
 func newLockSet(locks []*pb.Lock) *lockSet {
-	s := &lockSet{map[uint32][]*pb.Lock{}, map[lockTarget][]*pb.Lock{}}
-	for _, l := range locks {
-		target := lockTarget{objectOf(l), l.Segment}
+	s := &lockSet{map[uint32][]*comparedLock{}, map[lockTarget][]*comparedLock{}}
+	for _, lock := range locks {
+		l, target := &comparedLock{Lock: lock}, lockTarget{objectOf(lock), lock.Segment}
 		s.byTable[l.TableId], s.byTarget[target] = append(s.byTable[l.TableId], l), append(s.byTarget[target], l)
 	}
 	return s
 }
 
+// conflictsWithAny reports whether a lock of the set conflicts with one in held.
+func (s *lockSet) conflictsWithAny(held []*pb.Lock) bool {
+	return slices.ContainsFunc(held, func(l *pb.Lock) bool { return s.conflicts(&comparedLock{Lock: l}) })
+}
+
 // conflicts reports whether a lock of the set conflicts with held.
-func (s *lockSet) conflicts(held *pb.Lock) bool {
-	conflicts := func(l *pb.Lock) bool { return locksConflict(held, l) }
-	if held.TableMode != 0 {
+func (s *lockSet) conflicts(held *comparedLock) bool {
+	const bytesPerStep = 64
+	conflicts := func(l *comparedLock) bool {
+		held.steps += min(len(held.Rows), len(l.Rows)) / bytesPerStep
+		return locksConflict(held, l)
+	}
+	if held.steps++; held.TableMode != 0 {
+		held.steps += len(s.byTable[held.TableId])
 		return slices.ContainsFunc(s.byTable[held.TableId], conflicts)
 	}
-	return slices.ContainsFunc(s.byTarget[lockTarget{objectOf(held), ""}], conflicts) ||
-		held.Segment != "" && slices.ContainsFunc(s.byTarget[lockTarget{objectOf(held), held.Segment}], conflicts)
+	return slices.ContainsFunc(s.byTarget[lockTarget{objectOf(held.Lock), ""}], conflicts) ||
+		held.Segment != "" && slices.ContainsFunc(s.byTarget[lockTarget{objectOf(held.Lock), held.Segment}], conflicts)
 }
 
 // lockedRows holds row locks of one table. A nil *lockedRows has no locks.

@@ -31,8 +31,10 @@ func TestLockSetAgreesWithAllPairs(t *testing.T) {
 	}
 	for range 5000 {
 		held, wanted := random(), []*pb.Lock{random(), random(), random()}
-		want := slices.ContainsFunc(wanted, func(w *pb.Lock) bool { return w.TableId == held.TableId && locksConflict(held, w) })
-		if got := newLockSet(wanted).conflicts(held); got != want {
+		want := slices.ContainsFunc(wanted, func(w *pb.Lock) bool {
+			return w.TableId == held.TableId && locksConflict(&comparedLock{Lock: held}, &comparedLock{Lock: w})
+		})
+		if got := newLockSet(wanted).conflicts(&comparedLock{Lock: held}); got != want {
 			t.Fatalf("%v conflicts with %v: got %v", held, wanted, got)
 		}
 	}

@@ -84,10 +84,18 @@ func (ls *lockTable) setSessionLocks(lease *pb.LockLease, c *pb.UpdateLocks, che
 		}
 		outcome, record.Held = pb.LockOutcome_LOCK_GRANTED, slices.Concat(record.Held, wanted)
 	case !c.Wait:
-	case ls.wouldDeadlock(owner, record.Held, wanted):
-		outcome = pb.LockOutcome_LOCK_DEADLOCK
-	default:
+	case at >= 0 && slices.EqualFunc(lease.Sessions[at].Requested, wanted, func(a, b *pb.Lock) bool { return proto.Equal(a, b) }):
+		// The session is polling. Only a session that begins to wait can close a cycle.
 		record.Requested = wanted
+	default:
+		switch deadlock, err := ls.wouldDeadlock(owner, record.Held, wanted); {
+		case err != nil:
+			return 0, err
+		case deadlock:
+			outcome = pb.LockOutcome_LOCK_DEADLOCK
+		default:
+			record.Requested = wanted
+		}
 	}
 	if at < 0 {
 		lease.Sessions = append(lease.Sessions, record)
@@ -129,7 +137,7 @@ func (ls *lockTable) blocked(owner lockOwner, wanted []*pb.Lock) bool {
 	}
 	set := newLockSet(wanted)
 	for _, other := range ls.otherSessions(owner) {
-		if slices.ContainsFunc(other.Held, set.conflicts) {
+		if set.conflictsWithAny(other.Held) {
 			return true
 		}
 	}
@@ -156,10 +164,14 @@ func withoutLocks(held, removed []*pb.Lock) []*pb.Lock {
 	})
 }
 
+// maxDeadlockSteps limits a search for deadlocks, for which all commits wait. A step is the comparison of a lock with
+// the request of a waiting session, or of 64 bytes of their row numbers. A chain of 700 sessions on one table fits.
+const maxDeadlockSteps = 1 << 18
+
 // wouldDeadlock reports whether a session that holds the locks in held would wait for itself if it
 // waited for the wanted ones. It follows the wait-for graph backward, from each session to those that
-// wait for it, and so reads the locks of a session at most once.
-func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) bool {
+// wait for it, and so reads the locks of a session at most once. It fails after maxDeadlockSteps.
+func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) (bool, error) {
 	waiters := map[lockObject][]*pb.SessionLocks{}
 	for _, other := range ls.otherSessions(owner) {
 		for _, l := range other.Requested {
@@ -169,27 +181,36 @@ func (ls *lockTable) wouldDeadlock(owner lockOwner, held, wanted []*pb.Lock) boo
 		}
 	}
 	own, requested, reached := newLockSet(wanted), map[*pb.SessionLocks]*lockSet{}, map[*pb.SessionLocks]bool{}
+	steps := 0
 	for pending := [][]*pb.Lock{held}; len(pending) > 0; pending = pending[1:] {
-		for _, l := range pending[0] {
-			for _, w := range waiters[objectOf(l)] {
+		for _, lock := range pending[0] {
+			l, object := &comparedLock{Lock: lock}, objectOf(lock)
+			if len(waiters[object]) == 0 {
+				continue
+			}
+			for _, w := range waiters[object] {
 				if requested[w] == nil {
 					requested[w] = newLockSet(w.Requested)
 				}
 				if reached[w] || !requested[w].conflicts(l) {
 					continue
 				}
-				if slices.ContainsFunc(w.Held, own.conflicts) {
-					return true
+				if own.conflictsWithAny(w.Held) {
+					return true, nil
 				}
 				reached[w], pending = true, append(pending, w.Held)
 			}
+			waiters[object] = slices.DeleteFunc(waiters[object], func(w *pb.SessionLocks) bool { return reached[w] })
+			if steps += l.steps; steps > maxDeadlockSteps {
+				return false, api.Errorf(http.StatusInsufficientStorage, "too many sessions are waiting for each other to check for a deadlock")
+			}
 		}
 	}
-	return false
+	return false, nil
 }
 
 // locksConflict compares two advisory locks, or two locks of the same table.
-func locksConflict(a, b *pb.Lock) bool {
+func locksConflict(a, b *comparedLock) bool {
 	if a.TableMode < b.TableMode {
 		a, b = b, a
 	}
@@ -200,7 +221,7 @@ func locksConflict(a, b *pb.Lock) bool {
 		return mode != clusterstate.SchemaChange && mode.Conflicts(clusterstate.RowShare)
 	}
 	sameObject := a.Key == b.Key && a.KeyPair == b.KeyPair && a.Segment == b.Segment
-	return sameObject && (!a.Shared || !b.Shared) && (a.Segment == "" || parseRows(a.Rows).Intersects(parseRows(b.Rows)))
+	return sameObject && (!a.Shared || !b.Shared) && (a.Segment == "" || a.rows().Intersects(b.rows()))
 }
 
 // BlocksWriters reports whether a session other than writer holds a table lock that excludes

@@ -2,13 +2,17 @@ package state
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/RoaringBitmap/roaring/v2"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A lock command that arrives late does not undo a later release.
@@ -89,4 +93,51 @@ func TestRepeatedTryLockStaysBusy(t *testing.T) {
 	update(3, 1, nil, lock, pb.LockOutcome_LOCK_GRANTED)
 	update(2, 2, lock, nil, pb.LockOutcome_LOCK_BUSY)
 	update(4, 3, lock, nil, pb.LockOutcome_LOCK_GRANTED)
+}
+
+// lockChain returns n sessions that each hold many rows of one segment. Each but the first waits for the one before it.
+func lockChain(n uint32) *lockTable {
+	lease := &pb.LockLease{Id: "a", ExpiresMicros: 1}
+	for i := range n {
+		rows := roaring.New()
+		for row := range uint32(1000) {
+			rows.Add(row*n + i)
+		}
+		held := &pb.Lock{TableId: 1, Segment: "s", Rows: clusterstate.EncodeDeleteBitmap(rows)}
+		s := &pb.SessionLocks{Session: uint64(i), Held: []*pb.Lock{held}}
+		if i > 0 {
+			s.Requested = []*pb.Lock{lockOnRow(1, "s", i-1)}
+		}
+		lease.Sessions = append(lease.Sessions, s)
+	}
+	lease.Sessions = append(lease.Sessions, &pb.SessionLocks{Session: uint64(n), Held: []*pb.Lock{{Key: 7}}})
+	ls := &lockTable{}
+	ls.Restore(lease)
+	return ls
+}
+
+// All commits wait for a search for deadlocks, which compares pairs of sessions.
+func TestDeadlockSearchIsBounded(t *testing.T) {
+	var sequence uint64
+	// wait lets the first session of the chain request a lock.
+	wait := func(ls *lockTable, wanted *pb.Lock) (_ pb.LockOutcome, allocated int64, _ error) {
+		sequence++
+		c := &pb.UpdateLocks{Lease: "a", Sequence: sequence, Incremental: true, Wait: true, Session: &pb.SessionLocks{Requested: []*pb.Lock{wanted}}}
+		before := testutil.AllocatedBytes()
+		res, err := ls.Update(logEntry{Command: &pb.Command{}}, c, nil)
+		return res.(*pb.UpdateLocksResult).Outcome, testutil.AllocatedBytes() - before, err
+	}
+	ls := lockChain(200)
+	if outcome, allocated, err := wait(ls, &pb.Lock{Key: 7}); outcome != pb.LockOutcome_LOCK_BUSY || allocated > 10<<20 || err != nil {
+		t.Errorf("the first request: %v, %v after allocating %d bytes", outcome, err, allocated)
+	}
+	if outcome, allocated, err := wait(ls, &pb.Lock{Key: 7}); outcome != pb.LockOutcome_LOCK_BUSY || allocated > 500<<10 || err != nil {
+		t.Errorf("the repeated request: %v, %v after allocating %d bytes", outcome, err, allocated)
+	}
+	if outcome, _, err := wait(ls, lockOnRow(1, "s", 199)); outcome != pb.LockOutcome_LOCK_DEADLOCK || err != nil {
+		t.Errorf("a request that closes the chain: %v, %v", outcome, err)
+	}
+	if outcome, _, err := wait(lockChain(800), &pb.Lock{Key: 7}); !errors.Is(err, &api.Error{Code: http.StatusInsufficientStorage}) {
+		t.Errorf("a request behind a very long chain: %v, %v", outcome, err)
+	}
 }

@@ -40,8 +40,9 @@ func newRowset(def *relationDef, names ...string) *rowset {
 }
 
 // Add checks the limits of an interruptible build after this many rows or bytes. A relation such as column_privileges
-// has a row for each combination of several kinds of objects, and one row of pg_views can take a megabyte.
-const rowsPerCheck, bytesPerCheck = 1 << 14, 1 << 20
+// has a row for each combination of several kinds of objects, one row of pg_views can take a megabyte, and a short row
+// can take milliseconds.
+const rowsPerCheck, bytesPerCheck = 64, 1 << 20
 
 // Add appends a row: a value for each of the named columns. A costly value can be passed as a func() string or
 // a func() any, which is called only if the query reads the column.

@@ -51,3 +51,19 @@ func TestRowsetObservesMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+// A short row can take milliseconds, as in pg_attribute for a table with thousands of grants.
+func TestCanceledRowsetEndsWithinFewRows(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	r := newRowset(parseDef("system t 1 v id:int8", nil), "id")
+	err := plan.Interruptible(&fn.Context{Context: ctx}, func() error {
+		for i := range 1000 {
+			r.Add(i)
+		}
+		return nil
+	})
+	if sqlerr.Code(err) != sqlerr.QueryCanceled || r.Len() > 100 {
+		t.Errorf("got %v after %d rows", err, r.Len())
+	}
+}

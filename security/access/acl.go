@@ -251,6 +251,9 @@ func (a *ACL) Items(kind Kind, column uint32, admin string, quote func(string) s
 		list = append([]Grant{{Role: owner, Privileges: kind.All() &^ a.Waived}}, list...)
 	}
 	for _, g := range list {
+		if g.Column != column {
+			continue
+		}
 		letters := ""
 		for i, letter := range privilegeLetters {
 			if g.Privileges.Has(1 << i) {
@@ -264,7 +267,7 @@ func (a *ACL) Items(kind Kind, column uint32, admin string, quote func(string) s
 		if g.Role != Public {
 			role = quote(g.Role)
 		}
-		if g.Column == column && letters != "" {
+		if letters != "" {
 			out = append(out, role+"="+letters+"/"+quote(cmp.Or(g.By, owner)))
 		}
 	}

@@ -21,7 +21,9 @@ func (s *Server) wipe(list instance.Worklist) {
 	if !s.keys.PurgesApplied(st) || !s.feeds.UploadsSettled(job.Number) || s.hasDeletedSegments(list) {
 		return // a later reconcile pass retries
 	}
-	s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros))
+	if s.sealed.SweepBefore(st, time.UnixMicro(job.CreatedMicros)) != nil {
+		return
+	}
 	s.env.StartTask("wipe", func(context.Context) error {
 		if job.Number <= s.wiped.Load() {
 			return nil // an earlier wipe task completed the job after the check above

@@ -1,6 +1,7 @@
 package lifecycle
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"path/filepath"
@@ -123,6 +124,8 @@ const (
 	sweepInterval = 10 * time.Minute
 	// sweepAge is the minimum age of an orphaned file, since this server's view may be stale.
 	sweepAge = time.Hour
+	// wipeRetryInterval is the pause after a sweep for a wipe job has failed.
+	wipeRetryInterval = 10 * time.Second
 )
 
 // Sweep removes files orphaned by crashes or missed deletions, on its first call and then every
@@ -132,10 +135,23 @@ func (s *Service) Sweep(st *clusterview.State) {
 	if now := time.Now(); now.Sub(s.swept) > sweepInterval {
 		first := s.swept.IsZero()
 		s.swept = now
-		s.sweepSegmentFiles(st, first)
-		s.sweepJournals(st)
-		s.sweepCache(st)
+		if err := s.sweep(st, first); err != nil {
+			s.env.Log.Warn("could not remove orphaned files; the next sweep retries", "err", err)
+		}
 	}
+}
+
+func (s *Service) sweep(st *clusterview.State, first bool) error {
+	s.sweepCache(st)
+	return errors.Join(s.sweepSegmentFiles(st, first), s.sweepJournals(st))
+}
+
+// unlessMissing returns err, or nil if err says that a file does not exist.
+func unlessMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // ForgetOldDefinitions discards what the service remembers about dropped tables and replaced definitions. No limit
@@ -146,11 +162,10 @@ func (s *Service) ForgetOldDefinitions(st *clusterview.State) {
 	s.Hot.deleteTables(s.env.IsDropped)
 }
 
-func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
+func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) (failed error) {
 	tables, err := s.env.FS.List(s.env.SegmentDir())
 	if err != nil {
-		s.env.Log.Warn("could not list data directory", "err", err)
-		return
+		return unlessMissing(err)
 	}
 	for _, dir := range tables {
 		id, err := strconv.ParseUint(dir, 10, 32)
@@ -160,17 +175,19 @@ func (s *Service) sweepSegmentFiles(st *clusterview.State, first bool) {
 		dirPath := filepath.Join(s.env.SegmentDir(), dir)
 		names, err := s.env.FS.List(dirPath)
 		if err != nil {
+			failed = cmp.Or(failed, unlessMissing(err))
 			continue
 		}
 		for _, name := range names {
 			path := filepath.Join(dirPath, name)
 			if s.isOrphan(st, uint32(id), path, name, first) {
 				s.env.Log.Info("removing orphaned file", "file", path)
-				s.env.FS.Remove(path) // the next sweep retries on failure
+				failed = cmp.Or(failed, unlessMissing(s.env.FS.Remove(path)))
 			}
 		}
 		s.removeDirsIfDropped(st, uint32(id))
 	}
+	return failed
 }
 
 // isOrphan reports whether a file in a table's directory may be removed. Temporary files qualify
@@ -195,15 +212,16 @@ func (s *Service) old(path string) bool {
 }
 
 // SweepBefore removes orphaned files older than created, without waiting for sweepAge. created is
-// the creation time of a wipe job, which physically removes erased data. Only the reconcile loop
-// calls it.
-func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
-	if created.After(s.wipedBefore) {
-		s.wipedBefore = created
-		s.sweepSegmentFiles(st, false)
-		s.sweepJournals(st)
-		s.sweepCache(st)
+// the creation time of a wipe job, which physically removes erased data. It returns an error while such a
+// file remains. Only the reconcile loop calls it.
+func (s *Service) SweepBefore(st *clusterview.State, created time.Time) error {
+	if created.After(s.wipedBefore) || s.wipeErr != nil && time.Since(s.swept) >= wipeRetryInterval {
+		s.wipedBefore, s.swept = created, time.Now()
+		if s.wipeErr = s.sweep(st, false); s.wipeErr != nil {
+			s.env.Log.Warn("could not remove files that may hold purged rows; the wipe waits for them", "err", s.wipeErr)
+		}
 	}
+	return s.wipeErr
 }
 
 // AppliedIndex returns the cluster state index to report in heartbeats, given the index of the
@@ -212,10 +230,10 @@ func (s *Service) SweepBefore(st *clusterview.State, created time.Time) {
 func (s *Service) AppliedIndex(seen uint64) uint64 { return s.deletions.applied(seen) }
 
 // sweepJournals removes the orphaned journals of segments that are built, deleted or reassigned.
-func (s *Service) sweepJournals(st *clusterview.State) {
+func (s *Service) sweepJournals(st *clusterview.State) (failed error) {
 	tables, err := s.env.FS.List(s.env.ConsumingDir())
 	if err != nil {
-		return // no journal has been created yet
+		return unlessMissing(err) // the directory is created with the first journal
 	}
 	for _, dir := range tables {
 		id, err := strconv.ParseUint(dir, 10, 32)
@@ -224,16 +242,18 @@ func (s *Service) sweepJournals(st *clusterview.State) {
 		}
 		names, err := s.env.FS.List(filepath.Join(s.env.ConsumingDir(), dir))
 		if err != nil {
+			failed = cmp.Or(failed, unlessMissing(err))
 			continue
 		}
 		for _, name := range names {
 			if s.isOrphanJournal(st, uint32(id), name) {
 				s.env.Log.Info("removing journal of segment that is not consuming", "segment", name)
-				s.env.RemoveJournal(uint32(id), name) // the next sweep retries on failure
+				failed = cmp.Or(failed, s.env.RemoveJournal(uint32(id), name))
 			}
 		}
 		s.removeDirsIfDropped(st, uint32(id))
 	}
+	return failed
 }
 
 func (s *Service) isOrphanJournal(st *clusterview.State, tableID uint32, name string) bool {

@@ -93,6 +93,7 @@ type Service struct {
 	// The cluster view is at least that recent, so older orphaned files can be removed without
 	// waiting for sweepAge.
 	wipedBefore time.Time
+	wipeErr     error // of the last sweep for a wipe job
 }
 
 // New returns a service that reads remote segments through cache, which the caller owns.

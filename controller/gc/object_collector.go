@@ -1,9 +1,11 @@
 package gc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
@@ -23,6 +25,8 @@ const (
 	objectRetryDelay = 2 * time.Second
 	// maxDeletes and maxBlockWipes limit the concurrent requests. A wipe holds objects in memory.
 	maxDeletes, maxBlockWipes = 32, 8
+	// maxFailedDeletes is the number of failed deletions that indicates an outage of the deep store.
+	maxFailedDeletes = 1000
 	// collectionsPerWindow is how often objects are collected during the length of the restore window.
 	// Each collection reads an old state from the archive.
 	collectionsPerWindow = 24
@@ -74,28 +78,38 @@ func (oc *objectCollector) step(ctx context.Context) error {
 			return err
 		}
 	}
-	if files := erasedFiles(st); len(files) > 0 {
-		if err := oc.awaitArchived(ctx, st); err != nil {
-			return err
-		}
-		if err := oc.deleteFiles(ctx, files); err != nil {
-			return err
-		}
+	return errors.Join(oc.deleteErased(ctx, st), oc.collectAndWipe(ctx, st))
+}
+
+// deleteErased deletes the released files that a purge or a wipe waits for.
+func (oc *objectCollector) deleteErased(ctx context.Context, st *state.State) error {
+	files := erasedFiles(st)
+	if len(files) == 0 {
+		return nil
 	}
+	if err := oc.awaitArchived(ctx, st); err != nil {
+		return err
+	}
+	return oc.deleteFiles(ctx, files)
+}
+
+// collectAndWipe collects objects if that is due, and wipes the block objects once a wipe job is ready for that.
+func (oc *objectCollector) collectAndWipe(ctx context.Context, st *state.State) error {
 	job := clusterstate.RunningWipeJob(st.Jobs()).GetNumber()
 	if job <= oc.wipedBlocks.Load() || job > min(oc.settledUploads.Load(), oc.Archive.LastArchiveWipe()) {
 		return oc.collect(ctx)
 	}
 	// Collect first, so that the wipe need not read or judge objects that nothing needs.
 	oc.collected, oc.blocksDue = time.Time{}, true
-	if err := oc.collect(ctx); err != nil {
-		return err
+	failed := oc.collect(ctx)
+	if oc.blocksDue && failed != nil {
+		return failed
 	}
 	if err := oc.wipe(ctx); err != nil {
 		return err
 	}
 	oc.wipedBlocks.Store(job)
-	return nil
+	return failed
 }
 
 // sweep expires the leases from before the previous sweep. It appends nothing to the log of an idle
@@ -145,12 +159,13 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 		}
 	}
 	err = oc.deleteFiles(ctx, slices.DeleteFunc(files, func(file *pb.ReleasedFile) bool { return file.Index > oldest.Index }))
-	if err == nil && oc.blocksDue {
-		err = oc.deleteBlockObjects(ctx, oldest)
+	if oc.blocksDue {
+		if err := oc.deleteBlockObjects(ctx, oldest); err != nil {
+			return err
+		}
 	}
-	if err == nil {
-		oc.collected, oc.blocksDue = time.Now(), false
-	}
+	// Files that could not be deleted wait for the next collection, because each one reads the archive.
+	oc.collected, oc.blocksDue = time.Now(), false
 	return err
 }
 
@@ -170,9 +185,9 @@ func (c *Collector) readOldest(ctx context.Context, cluster string, start time.T
 }
 
 // deleteFiles deletes released files, and then removes their records from the state.
-func (oc *objectCollector) deleteFiles(ctx context.Context, files []*pb.ReleasedFile) error {
+func (oc *objectCollector) deleteFiles(ctx context.Context, files []*pb.ReleasedFile) (failed error) {
 	for part := range slices.Chunk(files, maxSegmentsPerCommand) {
-		err := forEach(ctx, part, maxDeletes, func(ctx context.Context, file *pb.ReleasedFile) error {
+		deleted, err := deleteEach(ctx, part, func(ctx context.Context, file *pb.ReleasedFile) error {
 			key, err := oc.DeepStore.Key(file.Uri)
 			if err != nil {
 				oc.Log.Warn("skipped deleting a file because it is outside this cluster's deep store", "uri", file.Uri, "err", err)
@@ -180,14 +195,14 @@ func (oc *objectCollector) deleteFiles(ctx context.Context, files []*pb.Released
 			}
 			return oc.DeepStore.Delete(ctx, key)
 		})
-		if err != nil {
-			return err
+		if failed = cmp.Or(failed, err); len(deleted) == 0 {
+			break
 		}
-		if _, err := oc.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ForgetFiles{ForgetFiles: &pb.ForgetFiles{Files: part}}}); err != nil {
+		if _, err := oc.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ForgetFiles{ForgetFiles: &pb.ForgetFiles{Files: deleted}}}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return failed
 }
 
 // deleteBlockObjects deletes the block objects that are neither committed nor leased in oldest.
@@ -201,7 +216,8 @@ func (oc *objectCollector) deleteBlockObjects(ctx context.Context, oldest *state
 	objects = slices.DeleteFunc(objects, func(o objstore.Info) bool {
 		return committed[o.Key] != nil || oldest.IsLeased(o.Key) || current[o.Key] != nil
 	})
-	return forEach(ctx, objects, maxDeletes, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
+	_, err = deleteEach(ctx, objects, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
+	return err
 }
 
 // wipe removes from all objects the blocks of erased tables that are neither committed nor can still be
@@ -276,6 +292,25 @@ func (oc *objectCollector) awaitArchived(ctx context.Context, st *state.State) e
 		}
 	}
 	return nil
+}
+
+// deleteEach calls remove for each item. It returns the items for which remove succeeded, and the first error. An object
+// that cannot be deleted must not hold back the others, so it gives up only after maxFailedDeletes errors.
+func deleteEach[T any](ctx context.Context, items []T, remove func(context.Context, T) error) (deleted []T, failed error) {
+	var mu sync.Mutex
+	failures := 0
+	err := forEach(ctx, items, maxDeletes, func(ctx context.Context, item T) error {
+		err := remove(ctx, item)
+		mu.Lock()
+		defer mu.Unlock()
+		if err == nil {
+			deleted = append(deleted, item)
+		} else if failed, failures = cmp.Or(failed, err), failures+1; failures >= maxFailedDeletes {
+			return err
+		}
+		return nil
+	})
+	return deleted, cmp.Or(failed, err)
 }
 
 // forEach calls f for each item, limit at a time, and returns the first error.

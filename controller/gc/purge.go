@@ -319,24 +319,36 @@ func hasOlderRows(seg *pb.Segment, job *pb.Job) bool {
 	return seg.VisibleIndex < job.Number || seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
 }
 
+// deletingFiles is the detail of a purge that waits only for files in the deep store.
+const deletingFiles = "files are being deleted from the deep store"
+
 // undeleted describes a file with purged rows that has not been deleted yet. It returns "" if there
 // is none. cleanIndex is purgeProgress.CleanIndex.
+//
+// A busy table always has segments that are being deleted, so the purge must not wait for those without purged rows.
 func undeleted(st *state.State, job *pb.Job, cleanIndex uint64) string {
-	for seg := range st.RetiredSegments() {
-		// Retention can retire segments faster than they are dropped, so the purge must not wait for those without purged rows.
+	mayHaveRows := func(seg *pb.Segment) bool {
 		clean := seg.RetiredIndex > cleanIndex && (seg.VisibleIndex <= cleanIndex || !hasOlderRows(seg, job))
-		if seg.TableId == job.TableId && !clean {
+		return seg.TableId == job.TableId && !clean
+	}
+	for seg := range st.RetiredSegments() {
+		if mayHaveRows(seg) {
 			return "segment " + seg.Name + " is retained for queries that started before it was replaced"
 		}
 	}
 	for seg := range st.Deleted() {
-		if seg.TableId == job.TableId {
+		if mayHaveRows(seg) {
 			return "the files of segment " + seg.Name + " are being deleted"
 		}
 	}
+	// All files with purged rows had been released when the job recorded deletingFiles. Its version is the log index of that or a later update.
+	lastReleased := st.Index
+	if progressOf(job).Detail == deletingFiles {
+		lastReleased = job.Version
+	}
 	for file := range st.ReleasedFiles() {
-		if file.TableId == job.TableId {
-			return "the file " + file.Uri + " is being deleted"
+		if file.TableId == job.TableId && file.Index <= lastReleased {
+			return deletingFiles
 		}
 	}
 	return ""

@@ -70,7 +70,7 @@ func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 	if next.Total++; c.wipedBlocks.Load() < job.Number {
 		waiting = append(waiting, "the written rows in the deep store")
 	}
-	if next.Total++; hasPendingOwnerlessFiles(st) {
+	if next.Total++; hasPendingOwnerlessFiles(st, job) {
 		waiting = append(waiting, "the files of deleted backups and tables")
 	}
 	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
@@ -116,14 +116,15 @@ func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.Ad
 }
 
 // hasPendingOwnerlessFiles reports whether files of dropped tables or deleted backups are still awaiting
-// deletion. Purge jobs do not wait for such files.
-func hasPendingOwnerlessFiles(st *state.State) bool {
+// deletion. Purge jobs do not wait for such files. Files that were released after the wipe began do not count,
+// because a busy table always has some.
+func hasPendingOwnerlessFiles(st *state.State, wipe *pb.Job) bool {
 	for file := range st.Deleted() {
 		if st.Table(file.TableId) == nil {
 			return true
 		}
 	}
-	return len(erasedFiles(st)) > 0
+	return slices.ContainsFunc(erasedFiles(st), func(file *pb.ReleasedFile) bool { return file.Index <= wipe.Number })
 }
 
 // erasedFiles returns the released files that must be deleted regardless of the restore window.

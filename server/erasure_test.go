@@ -1,7 +1,9 @@
 package server
 
 import (
+	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -42,5 +44,49 @@ func TestErasureEndsWhileSegmentsAreDropped(t *testing.T) {
 			}
 		}
 		t.Errorf("a job is still running: purge %t, wipe %t", !wiping, wiping)
+	})
+}
+
+// A purge rewrites a partition of an upsert table in one subtask, which starts over if an input expires.
+func TestRetentionDoesNotRestartPurge(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		config := strings.NewReplacer(`"tenants":{}`, `"tenants":{},`+keyedFull,
+			`"replication"`, `"timeColumnName":"at","retentionTimeUnit":"MINUTES","retentionTimeValue":"20","replication"`).Replace(string(eventTable(1, 2, "")))
+		const columns = `{"schemaName":"events","primaryKeyColumns":["user"],
+ "dimensionFieldSpecs":[{"name":"user","dataType":"STRING"},{"name":"gone","dataType":"BOOLEAN"}],"metricFieldSpecs":[{"name":"n","dataType":"LONG"}],
+ "dateTimeFieldSpecs":[{"name":"at","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`
+		if _, err := c.ctl.EnsureTable(t.Context(), []byte(columns), []byte(config)); err != nil {
+			t.Fatal(err)
+		}
+		const segments = 12
+		for i := range 2 * segments { // a segment expires every minute
+			c.stream.Add(0, fmt.Sprintf(`{"user":"u%d","n":%d,"at":%d}`, i, i, time.Now().Add(time.Duration(i/2-19)*time.Minute).UnixMilli()))
+			c.awaitDurable((i + 1) / 2)
+		}
+		oldest := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0]
+		c.post("/v1/tables/events/purge", `{"where":"n = 23"}`, http.StatusOK)
+		var rewrite *pb.Job
+		eventually(t, "the rewrite is planned", func() bool {
+			for job := range c.ctl.State().Jobs() {
+				if job.Parent != 0 {
+					rewrite = job
+				}
+			}
+			return rewrite != nil
+		})
+		resume := c.deep.slow.hold(t)
+		c.startMinion()
+		time.Sleep(150 * time.Second)
+		resume()
+		eventually(t, "the rewrite has ended", func() bool { return c.ctl.State().Job(rewrite.Id).Status != pb.JobStatus_JOB_RUNNING })
+		if progress := string(c.ctl.State().Job(rewrite.Id).Progress); !strings.Contains(progress, `"DONE"`) {
+			t.Fatalf("the rewrite was not committed: %s", progress)
+		}
+		time.Sleep(90 * time.Second)
+		if st := c.ctl.State(); st.Purging(oldest.TableId) || st.Segment(oldest.Name) != nil {
+			t.Error("the purge has not ended, or retention has not resumed")
+		}
 	})
 }

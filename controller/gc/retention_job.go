@@ -69,6 +69,9 @@ func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *p
 // RetentionStep is the job step that deletes expired segments. If materialized views must freeze them first,
 // it continues in the background, because the leader's other duties cannot wait for a query.
 func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	if isPurgingPartition(st, job.TableId) {
+		return nil, nil
+	}
 	if len(st.FrozenInto(job.TableId)) == 0 {
 		return c.expireSegments(ctx, st, job)
 	}
@@ -91,6 +94,18 @@ func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.
 		})
 	}
 	return nil, nil
+}
+
+// isPurgingPartition reports whether a minion is purging a partition of an upsert or dedup table. Retention waits for that,
+// because the subtask has all of the partition's segments as inputs, and starts over if one of them expires.
+func isPurgingPartition(st *state.State, tableID uint32) bool {
+	for l := range st.TableLoads(tableID) {
+		job := st.JobByNumber(l.Job)
+		if l.Status == pb.LoadStatus_LOAD_OPEN && job.GetKind() == schema.TaskPurge && job.Status == pb.JobStatus_JOB_RUNNING {
+			return st.HasKeyIndex(tableID)
+		}
+	}
+	return false
 }
 
 // expireSegments deletes the expired segments of a job's table. It recomputes them, because the job

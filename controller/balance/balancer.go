@@ -53,11 +53,15 @@ type Balancer struct {
 	limits  Limits
 	tables  map[uint32]*tableState
 	movers  map[string]*mover
-	waiting map[string]time.Time // start time of each move in progress, by moveKey
+	waiting map[string]time.Time  // start time of each move in progress, by moveKey
+	loading map[replica]time.Time // when a job first found each replica that does not serve yet
 
 	servers uint64    // hash of the servers' attributes in the last pass, to detect changes
 	changed time.Time // when the set of servers or their attributes last changed
 }
+
+// replica identifies a server's copy of a segment.
+type replica struct{ segment, server string }
 
 // tableState caches a table's rules and the results of its last checks.
 type tableState struct {

@@ -122,7 +122,7 @@ func (bal *Balancer) Step(st *state.State, h assign.Health, l Limits, now time.T
 		delete(bal.movers, job.Id)
 		return nil, end
 	}
-	started := append(bal.abortTimedOut(st, c, m, now), bal.start(st, c, m)...)
+	started := append(bal.abortTimedOut(st, c, m, now), bal.start(st, c, m, now)...)
 	next := m.report(job)
 	if next.Done == job.Done && next.Total == job.Total && next.Error == job.Error && string(next.Progress) == string(job.Progress) {
 		next = nil
@@ -311,18 +311,35 @@ func (bal *Balancer) abortTimedOut(st *state.State, c *assign.Cluster, m *mover,
 	return out
 }
 
+// incoming returns the number of replicas that each server is loading, and their total size. It leaves out those that
+// have exceeded the timeout, because replicas that never serve would otherwise block all moves to their server.
+func (bal *Balancer) incoming(st *state.State, c *assign.Cluster, now time.Time) (count map[string]int, bytes int64) {
+	count = map[string]int{}
+	loading := map[replica]time.Time{}
+	for seg := range st.Unsettled() {
+		for _, id := range c.Waiting(seg) {
+			since, known := bal.loading[replica{seg.Name, id}]
+			if !known {
+				since = now
+			}
+			loading[replica{seg.Name, id}] = since
+			// A move that times out is aborted instead, and its retry must count again.
+			if len(seg.Leaving) > 0 || bal.limits.Timeout == 0 || now.Sub(since) <= bal.limits.Timeout {
+				count[id]++
+				bytes += int64(seg.Bytes)
+			}
+		}
+	}
+	bal.loading = loading
+	return count, bytes
+}
+
 // start begins as many moves as the limits allow, counting the moves of all jobs.
-func (bal *Balancer) start(st *state.State, c *assign.Cluster, m *mover) []*pb.Assignment {
+func (bal *Balancer) start(st *state.State, c *assign.Cluster, m *mover, now time.Time) []*pb.Assignment {
 	// Look this far ahead in the list of planned moves, so that one busy server does not block all
 	// later moves.
 	const ahead = 2000
-	busy, bytes := map[string]int{}, int64(0)
-	for seg := range st.Unsettled() {
-		for _, id := range c.Waiting(seg) {
-			busy[id]++
-			bytes += int64(seg.Bytes)
-		}
-	}
+	busy, bytes := bal.incoming(st, c, now)
 	perServer, atOnce := bal.limits.Moves, bal.limits.Bytes
 	if m.params.Moves > 0 {
 		perServer = m.params.Moves

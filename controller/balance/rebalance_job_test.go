@@ -122,3 +122,24 @@ func TestJobTimeoutAbortsMoves(t *testing.T) {
 		t.Errorf("the job did not time out: %v", jobs)
 	}
 }
+
+// Replicas that never start serving must not use up a server's move limit forever.
+func TestStuckReplicasDoNotBlockMoves(t *testing.T) {
+	s := newSim(t, 2)
+	s.createTable("stuck", 2, simLimits.Moves)
+	for seg := range s.st.Segments() {
+		s.servers["s2"].copies[seg.Name] = s.now.Add(24 * 365 * time.Hour)
+	}
+	s.createTable("t", 1, 4)
+	tab := s.st.TableByName("t")
+	for range 10 {
+		s.step()
+	}
+	s.drain("s1")
+	for end := s.now.Add(2 * simLimits.Timeout); s.now.Before(end); {
+		s.step()
+	}
+	if held := s.st.Held(tab.Id, "s1"); held != (state.Held{}) {
+		t.Errorf("the drained server still has %+v", held)
+	}
+}

@@ -15,6 +15,8 @@ import (
 
 // TenantParams holds the parameters of a tenant rebalance job.
 type TenantParams struct {
+	// Tables loses each table that has been rebalanced or dropped. The state keeps only the latest finished jobs, so
+	// the job would otherwise repeat the first tables of a large tenant forever.
 	Tables []uint32       `json:"tables"`
 	AtOnce int            `json:"atOnce"`
 	Each   balance.Params `json:"each"`
@@ -37,12 +39,14 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 			}
 		}
 	}
-	next := &pb.AdvanceJob{Total: uint64(len(p.Tables))}
 	var failed []string
+	var remaining []uint32
 	for _, id := range p.Tables {
 		part, tab := parts[id], st.Table(id)
 		switch {
-		case part == nil && tab != nil && open < p.AtOnce:
+		case tab == nil || part.GetStatus() == pb.JobStatus_JOB_DONE:
+			continue
+		case part == nil && open < p.AtOnce:
 			one := balance.Rebalance(tab, &p.Each, job.Owner)
 			one.Parent = job.Number
 			if _, err := mgr.StartRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
@@ -51,18 +55,24 @@ func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job
 			// Count the table toward the concurrency limit even if its rebalance could not start
 			// because another job holds the table's lock. A later step retries it.
 			open++
-		case tab == nil || part != nil && !state.JobOpen(part):
-			next.Done++
-			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {
-				failed = append(failed, part.Subject+": "+part.Error)
-			}
+		case part != nil && !state.JobOpen(part):
+			failed = append(failed, part.Subject+": "+part.Error)
+		}
+		remaining = append(remaining, id)
+	}
+	next := &pb.AdvanceJob{Total: job.Total, Done: job.Total - uint64(len(remaining)-len(failed))}
+	if len(remaining) < len(p.Tables) {
+		var err error
+		p.Tables = remaining
+		if next.Parameters, err = json.Marshal(p); err != nil {
+			return nil, err
 		}
 	}
 	if next.Done == next.Total {
 		if next.Status = pb.JobStatus_JOB_DONE; len(failed) > 0 {
 			next.Status, next.Error = pb.JobStatus_JOB_FAILED, strings.Join(failed, "; ")
 		}
-	} else if next.Done == job.Done {
+	} else if next.Done == job.Done && next.Parameters == nil {
 		return nil, nil
 	}
 	return next, nil

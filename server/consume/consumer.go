@@ -56,6 +56,9 @@ type Consumer struct {
 	stops        stopReporter
 	failedResume int64 // timestamp of an operator's resume request that could not be applied
 
+	trailing       bool      // a serving replica had more rows; see followServing
+	nextComparison time.Time // when compareWithServing may next be called
+
 	checkedEnd    ingest.Offset // see keysAreInPlace
 	commitRequest commitRequest // progress of a forced commit; see hasRowsBeforeRequest
 

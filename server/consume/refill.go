@@ -96,6 +96,43 @@ func (c *Consumer) confirmGap(ctx context.Context) error {
 	return nil
 }
 
+// compareWithServing asks the other serving replicas for their row counts. behind is true if one has more rows than this
+// replica. level is true if all have answered and none has more. Both are false if no other replica serves the segment.
+func (c *Consumer) compareWithServing(ctx context.Context) (behind, level bool) {
+	ctx, cancel := context.WithTimeout(ctx, instance.ProposeTimeout)
+	defer cancel()
+	st, asked, fewer := c.env.View.State(), 0, 0
+	for _, id := range st.Segment(c.table.ID, c.Name()).GetServing() {
+		if id == c.env.Instance.Id || st.Instances[id].GetGrpcAddr() == "" {
+			continue
+		}
+		asked++
+		if err := c.probeRows(ctx, st.Instances[id], c.live.Rows()+1); err == nil {
+			return true, false
+		} else if errors.Is(err, peer.ErrFewerRows) {
+			fewer++
+		}
+	}
+	return false, asked > 0 && fewer == asked
+}
+
+// compareRetryInterval is the pause after compareWithServing has had no result, because a silent server delays the consumer.
+const compareRetryInterval = time.Minute
+
+// followServing lets a cold replica catch up with the serving replicas instead of the stream, whose end a rate limit can
+// keep out of reach. The limit does not apply meanwhile, or this replica would never gain on them.
+func (c *Consumer) followServing(ctx context.Context) {
+	if !c.h.Cold.Load() || c.streamConfig().RowsPerSecond <= 0 || time.Now().Before(c.nextComparison) {
+		return
+	}
+	var level bool
+	if c.trailing, level = c.compareWithServing(ctx); level {
+		c.markCaughtUp()
+	} else if !c.trailing {
+		c.nextComparison = time.Now().Add(compareRetryInterval)
+	}
+}
+
 // probeRows returns nil if a server has at least the given number of rows of the segment. It copies no data.
 func (c *Consumer) probeRows(ctx context.Context, server *pb.Instance, rows uint32) error {
 	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}

@@ -141,6 +141,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()
 	}
+	c.followServing(ctx)
 	summary := c.reader.Summarize(b, c.out.Rows.N, c.rejections)
 	c.progress.Record(&summary)
 	c.reader.ObserveFields(c.table.Schema, &c.out)
@@ -181,10 +182,11 @@ func (c segmentSink) Recover(ctx context.Context, err error) error {
 	return err
 }
 
-// RateLimit implements streams.Sink. A replica that is catching up to the end of its segment has no limit.
+// RateLimit implements streams.Sink. A replica that is catching up to the end of its segment, or with
+// the serving replicas, has no limit.
 func (c segmentSink) RateLimit() float64 {
 	limit, t := c.streamConfig().RowsPerSecond, c.env.View.State().Tables[c.table.ID]
-	if t == nil || c.completion.catchingUp() {
+	if t == nil || c.completion.catchingUp() || c.trailing && c.h.Cold.Load() {
 		return 0
 	}
 	return limit / float64(max(len(t.Partitions), 1))

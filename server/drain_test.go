@@ -1,0 +1,39 @@
+package server
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// drain drains the server, and waits until the job has succeeded.
+func (c *cluster) drain() {
+	c.t.Helper()
+	c.call("POST", "/v1/instances/"+c.id+"/drain", nil)
+	eventually(c.t, c.id+" is drained", func() bool {
+		return slices.ContainsFunc(slices.Collect(c.ctl.State().Jobs()), func(job *pb.Job) bool {
+			return job.Kind == "drain" && job.Status == pb.JobStatus_JOB_DONE
+		})
+	})
+}
+
+// Under a rate limit, a new replica may never get near the end of the stream, nor gain on the old replica.
+func TestDrainUnderRateLimit(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		a := newCluster(t, 1, 1_000_000, `,"topic.consumption.rate.limit":"100"`)
+		a.add(0, 0, 40_000)
+		time.Sleep(90 * time.Second)
+		before, _, err := a.total()
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := a.second()
+		a.drain()
+		if after, _, err := b.total(); err != nil || after < before || after > 2*before {
+			t.Errorf("%d rows before the drain, and %d after it: %v", before, after, err)
+		}
+	})
+}

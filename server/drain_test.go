@@ -20,6 +20,19 @@ func (c *cluster) drain() {
 	})
 }
 
+// Only the drained server has the unsealed rows of a deleted topic.
+func TestDrainAfterStreamIsDeleted(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		a := newCluster(t, 2, 100, "")
+		a.add(0, 0, 50)
+		a.awaitEvents(50)
+		a.stream.Delete()
+		b := a.second()
+		a.drain()
+		b.awaitEvents(50)
+	})
+}
+
 // Under a rate limit, a new replica may never get near the end of the stream, nor gain on the old replica.
 func TestDrainUnderRateLimit(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

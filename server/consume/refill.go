@@ -133,6 +133,24 @@ func (c *Consumer) followServing(ctx context.Context) {
 	}
 }
 
+// copyFromServing gives a cold replica the rows of the serving replicas, once the stream no longer has its partition.
+// A move of the segment could not finish otherwise. If it returns true, the consumer must exit; see copyJournalFromPeer.
+func (c *Consumer) copyFromServing(ctx context.Context) bool {
+	if !c.h.Cold.Load() || time.Now().Before(c.nextComparison) {
+		return false
+	}
+	switch behind, level := c.compareWithServing(ctx); {
+	case behind:
+		return c.copyJournalFromPeer(ctx)
+	case level:
+		c.clearWatermark() // a copied journal has a watermark beyond its rows
+		c.markCaughtUp()
+	default:
+		c.nextComparison = time.Now().Add(compareRetryInterval)
+	}
+	return false
+}
+
 // probeRows returns nil if a server has at least the given number of rows of the segment. It copies no data.
 func (c *Consumer) probeRows(ctx context.Context, server *pb.Instance, rows uint32) error {
 	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: c.table.ID, Segment: c.Name(), Probe: true}

@@ -176,6 +176,8 @@ func (c segmentSink) Recover(ctx context.Context, err error) error {
 	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx):
 		// The block could not be fetched, but another replica had the rows in its journal.
 		return streams.ErrDone
+	case (errors.Is(err, ingest.ErrUnknownPartition) || errors.Is(err, ingest.ErrNoStream)) && c.copyFromServing(ctx):
+		return streams.ErrDone
 	case errors.Is(err, ingest.ErrUnknownPartition):
 		c.clearUnknownWatermark()
 	}

@@ -141,6 +141,7 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	if !streams.IsBacklog(b) {
 		c.markCaughtUp()
 	}
+	c.followServing(ctx)
 	summary := c.reader.Summarize(b, c.out.Rows.N, c.rejections)
 	c.progress.Record(&summary)
 	c.reader.ObserveFields(c.table.Schema, &c.out)
@@ -175,16 +176,19 @@ func (c segmentSink) Recover(ctx context.Context, err error) error {
 	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx):
 		// The block could not be fetched, but another replica had the rows in its journal.
 		return streams.ErrDone
+	case (errors.Is(err, ingest.ErrUnknownPartition) || errors.Is(err, ingest.ErrNoStream)) && c.copyFromServing(ctx):
+		return streams.ErrDone
 	case errors.Is(err, ingest.ErrUnknownPartition):
 		c.clearUnknownWatermark()
 	}
 	return err
 }
 
-// RateLimit implements streams.Sink. A replica that is catching up to the end of its segment has no limit.
+// RateLimit implements streams.Sink. A replica that is catching up to the end of its segment, or with
+// the serving replicas, has no limit.
 func (c segmentSink) RateLimit() float64 {
 	limit, t := c.streamConfig().RowsPerSecond, c.env.View.State().Tables[c.table.ID]
-	if t == nil || c.completion.catchingUp() {
+	if t == nil || c.completion.catchingUp() || c.trailing && c.h.Cold.Load() {
 		return 0
 	}
 	return limit / float64(max(len(t.Partitions), 1))

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -112,6 +113,36 @@ func TestUndeletableLeftoverStopsNothingElse(t *testing.T) {
 		}
 		for seg := range l.State().Deleted() {
 			t.Errorf("the tombstone of segment %s remains", seg.Name)
+		}
+	})
+}
+
+// The leader's other duties wait for the cleanup, so an outage must not cost it one timeout for each load.
+func TestLeftoverCleanupStopsInOutage(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const timeout = time.Minute
+		var down atomic.Bool
+		l := newLoader(t, func(c *Config) {
+			c.Now = time.Now
+			c.DeepStore = objstore.WithHooks(c.DeepStore, objstore.Hooks{Before: func(ctx context.Context, op objstore.Op, _ string) error {
+				if op == objstore.OpList && down.Load() {
+					retry.Sleep(ctx, timeout)
+					return errors.New("timed out")
+				}
+				return nil
+			}})
+		})
+		time.Sleep(time.Second)
+		down.Store(true)
+		for i := range 5 {
+			if _, err := l.loads.Abort(t.Context(), &pb.AbortLoad{Load: l.begin(fmt.Sprint(i), "append").ID, Reason: "by test"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(loads.Period)
+		began := time.Now()
+		if err := l.loads.DeleteLeftovers(t.Context()); err == nil || time.Since(began) >= 2*timeout {
+			t.Errorf("got %v after %v", err, time.Since(began))
 		}
 	})
 }

@@ -280,9 +280,23 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 		if len(l.SignedUploads) > 0 && mgr.Now().Sub(time.UnixMicro(l.FinishedMicros)) < signedUploadGrace {
 			continue
 		}
-		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
-			failure = fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
+		if l.TableId == 0 { // the load produced no files
+			done = append(done, l.Id)
 			continue
+		}
+		others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID)
+		if err != nil {
+			// The deep store is unavailable. The leader's other duties cannot wait for a timeout for each load.
+			failure = fmt.Errorf("could not list the clusters in the deep store: %w", err)
+			break
+		}
+		// Delete nothing if other clusters share the deep store. One of them may be running a load with
+		// the same table name and ID, and therefore the same key prefix.
+		if len(others) == 0 {
+			if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
+				failure = fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
+				continue
+			}
 		}
 		done = append(done, l.Id)
 	}
@@ -294,14 +308,6 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 }
 
 func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l *pb.Load) error {
-	if l.TableId == 0 {
-		return nil // the load produced no files
-	}
-	// Delete nothing if other clusters share the deep store. One of them may be running a load with
-	// the same table name and ID, and therefore the same key prefix.
-	if others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
-		return err
-	}
 	known := map[string]bool{}
 	know := func(seg *pb.Segment) error {
 		key, err := mgr.DeepStore.Key(seg.Uri)

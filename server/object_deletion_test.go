@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -19,10 +21,12 @@ import (
 type lockedObject struct {
 	objstore.Store
 	segment atomic.Pointer[string]
+	refused atomic.Int64
 }
 
 func (s *lockedObject) Delete(ctx context.Context, key string) error {
 	if name := s.segment.Load(); name != nil && strings.Contains(key, *name) {
+		s.refused.Add(1)
 		return errors.New("access denied")
 	}
 	return s.Store.Delete(ctx, key)
@@ -56,5 +60,31 @@ func TestUndeletableObjectIsSkipped(t *testing.T) {
 		eventually(t, "only the locked file remains", func() bool { return len(released()) == 1 && released()[0].Uri == sealed[0].Uri })
 		store.segment.Store(nil)
 		eventually(t, "no file remains", func() bool { return len(released()) == 0 })
+	})
+}
+
+// A deep store that refuses every deletion must not get all of the requests again every few seconds.
+func TestRefusedDeletionsAreRetriedSlowly(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const files = 500
+		store := &lockedObject{}
+		c := newController(t, 1, func(_ *cluster, cfg *controller.Config) { store.Store, cfg.DeepStore = cfg.DeepStore, store })
+		store.segment.Store(new("locked"))
+		c.propose(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: clusterstate.SettingRestoreWindow, Value: "0s"}}})
+		drop := &pb.DeleteBackup{Name: "b", Uri: store.URI("manifest")}
+		for i := range files {
+			drop.Files = append(drop.Files, &pb.Segment{Uri: store.URI(fmt.Sprint("locked", i))})
+		}
+		c.propose(&pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: drop.Name, Uri: drop.Uri}}}})
+		c.propose(&pb.Command{Body: &pb.Command_DeleteBackup{DeleteBackup: drop}})
+		time.Sleep(time.Minute)
+		if n := store.refused.Load(); n < files || n > 3*files {
+			t.Errorf("%d requests for %d files in a minute", n, files)
+		}
+		store.segment.Store(nil)
+		time.Sleep(time.Minute)
+		for file := range c.ctl.State().ReleasedFiles() {
+			t.Fatalf("%s remains", file.Uri)
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
@@ -21,8 +22,9 @@ import (
 const (
 	// objectPollPeriod is how often the object collector checks whether it has work.
 	objectPollPeriod = 500 * time.Millisecond
-	// objectRetryDelay is the pause after the deep store has failed.
-	objectRetryDelay = 2 * time.Second
+	// objectRetryDelay is the pause after the deep store has failed. Each maxDeletes failed deletions add as much,
+	// up to maxObjectRetryDelay, because the next step repeats all of them.
+	objectRetryDelay, maxObjectRetryDelay = 2 * time.Second, time.Minute
 	// maxDeletes and maxBlockWipes limit the concurrent requests. A wipe holds objects in memory.
 	maxDeletes, maxBlockWipes = 32, 8
 	// maxFailedDeletes is the number of failed deletions that indicates an outage of the deep store.
@@ -44,6 +46,8 @@ type objectCollector struct {
 	// collected is when the previous collection ended. blocksDue is set if leases were swept since.
 	collected time.Time
 	blocksDue bool
+	// failedDeletes counts the failed deletions of the current step.
+	failedDeletes atomic.Int64
 }
 
 // RunObjectCollector marks the deep store as this cluster's, and then deletes and wipes objects until
@@ -53,7 +57,7 @@ func (c *Collector) RunObjectCollector(ctx context.Context) {
 	for failing := false; ; {
 		pause, err := objectPollPeriod, oc.step(ctx)
 		if err != nil {
-			pause = objectRetryDelay
+			pause = min(objectRetryDelay*time.Duration(1+oc.failedDeletes.Swap(0)/maxDeletes), maxObjectRetryDelay)
 			if !failing && ctx.Err() == nil {
 				c.Log.Warn("could not delete unneeded objects from the deep store; retrying", "err", err)
 			}
@@ -193,7 +197,7 @@ func (oc *objectCollector) deleteFiles(ctx context.Context, files []*pb.Released
 				oc.Log.Warn("skipped deleting a file because it is outside this cluster's deep store", "uri", file.Uri, "err", err)
 				return nil
 			}
-			return oc.DeepStore.Delete(ctx, key)
+			return oc.deleteObject(ctx, key)
 		})
 		if failed = cmp.Or(failed, err); len(deleted) == 0 {
 			break
@@ -216,7 +220,16 @@ func (oc *objectCollector) deleteBlockObjects(ctx context.Context, oldest *state
 	objects = slices.DeleteFunc(objects, func(o objstore.Info) bool {
 		return committed[o.Key] != nil || oldest.IsLeased(o.Key) || current[o.Key] != nil
 	})
-	_, err = deleteEach(ctx, objects, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
+	_, err = deleteEach(ctx, objects, func(ctx context.Context, o objstore.Info) error { return oc.deleteObject(ctx, o.Key) })
+	return err
+}
+
+// deleteObject deletes an object, and counts a failure.
+func (oc *objectCollector) deleteObject(ctx context.Context, key string) error {
+	err := oc.DeepStore.Delete(ctx, key)
+	if err != nil {
+		oc.failedDeletes.Add(1)
+	}
 	return err
 }
 

@@ -353,6 +353,7 @@ var ExecutionShapes = []Shape{
 	repeated("nested constructors", 1600, "SELECT %s FROM numbers", "ARRAY[[[[[[n]]]]]]", ","),
 	sized("spilled wide values", 6_000_000,
 		"SELECT count(DISTINCT repeat('x', # + i)) FROM generate_series(1, 3) i GROUP BY CUBE (i + 1, i + 2, i + 3, i + 4, i + 5, i + 6, i + 7, i + 8)"),
+	repeated("predicate over a long element", 4000, "SET dialect = pinot; SELECT filterMv(ARRAY[repeat('x', 10000000 + n::int)], '%s') FROM numbers", "v LIKE ''_#''", " OR "),
 	sized("window states after NULLs", 500_000, "SET dialect = pinot; SELECT count(s) FROM (SELECT distinctCountRawULL(CASE WHEN i > 90000 THEN i END, 20) "+
 		"OVER (ORDER BY i ROWS 300 PRECEDING) s FROM generate_series(1, 90000 + #) i) w"),
 	sized("broadcast", 100_000, "LISTEN c; SELECT count(pg_notify('c', i::text)) FROM generate_series(1, #) i"),

@@ -29,6 +29,9 @@ func (r *runner) alter(st step, plan func(columns []column) (action string, a *a
 		// type. For example, a range index without a dictionary supports integers, but not numeric.
 		rejections = append(rejections, sqlerr.InvalidParameter)
 	}
+	if a.rewrite != nil && r.hasPathIndex { // as in PostgreSQL, the indexed expression must be valid for the new type
+		rejections = append(rejections, sqlerr.UndefinedFunction)
+	}
 	return r.write(st, session, statement{sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a}, rejections: rejections})
 }
 
@@ -153,6 +156,7 @@ func (r *runner) index(st step) error {
 	if c.typ.isDocument && kind != "star-tree" && s.chance("path index", 60) {
 		path, _ := pickPath(s, c)
 		kind, sql = "path", fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, path)
+		r.hasPathIndex = true
 	}
 	st.op = &operation{name: "index " + kind}
 	return r.write(st, otherSession, statement{sql: sql, rejections: []string{sqlerr.FeatureNotSupported, sqlerr.InvalidParameter}})

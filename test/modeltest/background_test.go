@@ -339,7 +339,7 @@ func (r *runner) deleteSegments(st step) error {
 		return err
 	}
 	segments, err := execute(r.sessions[otherSession], "SELECT segment_name FROM system.segments "+
-		"WHERE state = 'DURABLE' AND "+r.segmentsOfTable()+" ORDER BY split_part(segment_name, '__', 3)::int") // by sequence number
+		"WHERE state = 'DURABLE' AND "+r.segmentsOfTable()+" ORDER BY substring(segment_name FROM '__\\d+__(\\d+)__')::int, 1") // by sequence number
 	if err != nil || len(segments) == 0 {
 		return err
 	}
@@ -359,8 +359,10 @@ func (r *runner) deleteSegments(st step) error {
 	if err := r.request("POST /segments/"+r.name+"/delete", string(body), &response); err != nil {
 		return err
 	}
-	if len(response.Warnings) > 0 {
-		return fmt.Errorf("the deletion is incomplete: %s", response.Warnings)
+	if len(response.Warnings) > 0 { // the request has timed out, for example because the server is still starting
+		if err := r.await("SELECT count(*) = 0 FROM system.segments WHERE segment_name IN (" + join(names, ", ", quote) + ")"); err != nil {
+			return err
+		}
 	}
 	for _, old := range filter(r.committed.rows, func(r row) bool { return r.tombstone }) {
 		if len(names) == len(segments) {

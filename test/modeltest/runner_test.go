@@ -39,6 +39,8 @@ type runner struct {
 	// expired holds the rows that retention has removed since createOutlivingView set hasOutlivingView.
 	hasOutlivingView bool
 	expired          []row
+	// hasPathIndex is true once the program has tried to index a path of a JSON column.
+	hasPathIndex bool
 	// movedDays is the number of days that a hybrid table has moved to its OFFLINE table.
 	movedDays int
 

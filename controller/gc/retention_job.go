@@ -69,7 +69,7 @@ func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *p
 // RetentionStep is the job step that deletes expired segments. If materialized views must freeze them first,
 // it continues in the background, because the leader's other duties cannot wait for a query.
 func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
-	if isPurgingPartition(st, job.TableId) {
+	if isPurgingPartition(st, job.TableId) || isChangingBuckets(st, job.TableId) {
 		return nil, nil
 	}
 	if len(st.FrozenInto(job.TableId)) == 0 {
@@ -106,6 +106,12 @@ func isPurgingPartition(st *state.State, tableID uint32) bool {
 		}
 	}
 	return false
+}
+
+// isChangingBuckets reports whether a table is being copied to new buckets. Retention waits for that too, because the
+// rewrite fails if one of the table's segments expires.
+func isChangingBuckets(st *state.State, tableID uint32) bool {
+	return st.JobByNumber(st.Table(tableID).GetRewrite().GetJob()).GetStatus() == pb.JobStatus_JOB_RUNNING
 }
 
 // expireSegments deletes the expired segments of a job's table. It recomputes them, because the job

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
@@ -167,22 +169,34 @@ func (tr *jobTracker) finishJob(e logEntry, j *pb.Job, status pb.JobStatus, why 
 	j.Status, j.Error, j.FinishedMicros = status, why, e.Command.TimeMicros
 	tr.setJob(e, j)
 	tr.dropSwaps(j)
-	var sameKind, finished []*pb.Job // oldest first
+	var finished []*pb.Job
 	for other := range tr.Jobs() {
-		if JobOpen(other) {
-			continue
-		}
-		finished = append(finished, other)
-		if other.Kind == j.Kind && other.TableId == j.TableId {
-			sameKind = append(sameKind, other)
+		if !JobOpen(other) && !tr.belongsToOpenPurge(other) {
+			finished = append(finished, other)
 		}
 	}
-	switch {
-	case len(sameKind) > maxFinishedJobsPerKind:
-		tr.dropJob(e, sameKind[0])
-	case len(finished) > maxFinishedJobs:
-		tr.dropJob(e, finished[0])
+	// The history keeps the jobs that ended last. If it kept those that began last, a long job would
+	// disappear as it ends, before the client that waits for it has seen the outcome.
+	slices.SortStableFunc(finished, func(a, b *pb.Job) int { return cmp.Compare(a.Version, b.Version) })
+	kept, keptOfKind := 0, 0
+	for _, other := range slices.Backward(finished) {
+		sameKind := other.Kind == j.Kind && other.TableId == j.TableId
+		if kept == maxFinishedJobs || sameKind && keptOfKind == maxFinishedJobsPerKind {
+			tr.dropJob(e, other)
+		} else if kept++; sameKind {
+			keptOfKind++
+		}
 	}
+}
+
+// belongsToOpenPurge reports whether j is a child of a purge that has not ended. The purge reads from its
+// children which segments are clean and how many rows it has removed.
+func (tr *jobTracker) belongsToOpenPurge(j *pb.Job) bool {
+	if j.Parent == 0 {
+		return false
+	}
+	parent := tr.JobByNumber(j.Parent)
+	return JobOpen(parent) && parent.Kind == clusterstate.JobPurge
 }
 
 func (tr *jobTracker) dropJob(e logEntry, j *pb.Job) {

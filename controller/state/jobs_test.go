@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 )
@@ -76,5 +77,28 @@ func TestJobHistoryIsBounded(t *testing.T) {
 	}
 	if js.st.Job(rare) == nil || js.st.Job(open) == nil {
 		t.Error("frequent jobs evicted a rare or open job")
+	}
+}
+
+// A purge reads from its finished children which segments are clean and how many rows they have lost.
+// Its client reads the outcome after it has ended.
+func TestLongPurgeOutlivesJobHistory(t *testing.T) {
+	js := &jobs{t: t, st: New()}
+	count := func() int { return len(slices.Collect(js.st.Jobs())) }
+	parent := js.begin(clusterstate.JobPurge, 0, 0)
+	var children []string
+	for range maxFinishedJobsPerKind + 5 {
+		children = append(children, js.begin("part", js.st.Job(parent).Number, 0))
+		js.steer(children[len(children)-1], pb.JobStatus_JOB_CANCELLED, 0)
+	}
+	for i := range maxFinishedJobs + 1 {
+		js.steer(js.begin(fmt.Sprint("kind", i), 0, 0), pb.JobStatus_JOB_CANCELLED, 0)
+	}
+	if js.st.Job(children[0]) == nil || count() != 1+len(children)+maxFinishedJobs {
+		t.Errorf("%d jobs are kept, and the first child is %v", count(), js.st.Job(children[0]))
+	}
+	js.steer(parent, pb.JobStatus_JOB_CANCELLED, 0)
+	if count() != maxFinishedJobs || js.st.Job(parent) == nil {
+		t.Errorf("%d jobs are kept after the end of the parent, which is %v", count(), js.st.Job(parent))
 	}
 }

@@ -28,6 +28,7 @@ type Planner struct {
 	changed     map[uint32]bool       // the tables that have changed since they were checked
 	lastStarted map[uint32]string     // by table: the task type that was started last, for round-robin
 	runs        map[subject]time.Time // when each task's cron schedule was last evaluated
+	began       map[string]int64      // by periodic task type: when its latest known job began, in Unix microseconds
 	notes       map[subject]Note
 	defs        map[uint32]*definition // parsed definitions by table ID
 }
@@ -56,6 +57,7 @@ func NewPlanner() *Planner {
 		changed:     map[uint32]bool{},
 		lastStarted: map[uint32]string{},
 		runs:        map[subject]time.Time{},
+		began:       map[string]int64{},
 		notes:       map[subject]Note{},
 		defs:        map[uint32]*definition{},
 	}
@@ -117,7 +119,7 @@ func (p *Planner) Due(st *state.State, now time.Time) (out []*pb.Job) {
 	}
 	for _, kind := range Names() {
 		t := types[kind]
-		if !t.Cluster || locked["task/"+kind] || Stopped(st, kind) || !due(st, t, now) {
+		if !t.Cluster || !p.due(st, t, now) || locked["task/"+kind] || Stopped(st, kind) {
 			continue
 		}
 		if job := p.plan(t, &Scope{State: st, Now: now}); job != nil {
@@ -206,14 +208,16 @@ func (p *Planner) scheduled(kind string, table uint32, when string, now time.Tim
 	return !next.IsZero() && !next.After(now)
 }
 
-// due reports whether a periodic task type has not started within its period.
-func due(st *state.State, t *Type, now time.Time) bool {
+// due reports whether a periodic task type has not started within its period. It remembers the latest start,
+// because a busy cluster drops the job from its history much sooner.
+func (p *Planner) due(st *state.State, t *Type, now time.Time) bool {
 	for job := range st.Jobs() {
-		if job.Kind == t.Name && now.Sub(time.UnixMicro(job.CreatedMicros)) < t.Every {
-			return false
+		if job.Kind == t.Name {
+			p.began[t.Name] = max(p.began[t.Name], job.CreatedMicros)
 		}
 	}
-	return t.Every > 0
+	began, known := p.began[t.Name]
+	return t.Every > 0 && (!known || now.Sub(time.UnixMicro(began)) >= t.Every)
 }
 
 // Prune drops the state of deleted tables.

@@ -151,3 +151,20 @@ func TestLargeTableIsCheckedLessOften(t *testing.T) {
 		}
 	}
 }
+
+// A busy cluster drops a finished job from the history long before the next one is due.
+func TestPeriodicTaskOutlivesJobHistory(t *testing.T) {
+	st, p, start := state.New(), NewPlanner(), time.UnixMicro(day(10))
+	begin := &pb.Command{TimeMicros: day(10), Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: p.Due(st, start)[0]}}}
+	withJob, res := st.Apply(st.Index+1, begin)
+	if err := res.Err(); err != nil {
+		t.Fatal(err)
+	}
+	p.Due(withJob, start)
+	if jobs := p.Due(st, start.Add(time.Hour)); len(jobs) != 0 {
+		t.Errorf("%s is due again after an hour", jobs[0].Kind)
+	}
+	if jobs := p.Due(st, start.Add(24*time.Hour)); len(jobs) != 1 {
+		t.Errorf("%d jobs are due after a day", len(jobs))
+	}
+}

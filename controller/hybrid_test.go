@@ -480,6 +480,20 @@ func testLateRowsDoNotBlockOfflineMove(t *testing.T) {
 	if l.boundaries.SealedBefore(l.State(), realtime, now-2*day, now) {
 		t.Error("SealedBefore is true before the partition has reached that time")
 	}
+
+	// In a table with many busy partitions, some segment is always being built.
+	end := &pb.EndSegmentRequest{InstanceId: loadServer, Segment: consuming(l.testNode, realtime.Id, 0).Name, EndOffset: offset(18), Rows: 9, Records: 9}
+	if _, err := l.EndSegment(t.Context(), end); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{
+		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: "CONSUMING"}}}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "older rows in an ended segment are late", func() bool { return l.boundaries.SealedBefore(l.State(), realtime, now-4*day, now-2*day) })
+	if l.boundaries.SealedBefore(l.State(), realtime, now-2*day, now) {
+		t.Error("SealedBefore does not wait for a segment that is being built")
+	}
 }
 
 // An OFFLINE row with a future timestamp must not push the hybrid table's time boundary into the

@@ -341,6 +341,9 @@ func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late i
 			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, b.Now())
 			continue
 		}
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED && passed[seg.Partition] {
+			continue // a table with many busy partitions always has a segment that is being built
+		}
 		r := reports[seg.Name]
 		if r == nil || r.State != "CONSUMING" {
 			return false

@@ -140,7 +140,9 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 	}
 	b.next = now.Add(batchPeriod)
 	if s, err := pinotconf.ParseTaskSchedule(b.def.Config.Tasks[lookup.LoadTask(b.def)][schema.TaskSchedule]); err == nil {
-		b.next = s.Next(now)
+		if b.next = s.Next(now); b.next.IsZero() {
+			b.next = now.AddDate(5, 0, 0) // Next has found no time within five years, as for February 30
+		}
 	}
 	return true
 }

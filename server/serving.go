@@ -39,6 +39,7 @@ type servingReporter struct {
 	retryAt     time.Time
 	wait        retry.Backoff
 	began       time.Time
+	firstPass   time.Time // when finishStartup was first called
 }
 
 // canServe reports whether a segment is queryable here (can), and whether it is also warmed up or
@@ -142,6 +143,9 @@ func (s *Server) finishStartup(list instance.Worklist) {
 	if !s.env.Starting.Load() {
 		return
 	}
+	if c.firstPass.IsZero() {
+		c.firstPass = time.Now()
+	}
 	sealed, consuming := s.pendingAtStartup(list)
 	switch {
 	case s.env.Ctx.Err() != nil:
@@ -163,6 +167,7 @@ func (s *Server) finishStartup(list instance.Worklist) {
 
 // pendingAtStartup looks for previously serving replicas that are not ready yet, except those that
 // failed to load or are suspended. It reports whether any is sealed, and otherwise counts the consuming ones.
+// A segment that has ended since the restart counts as consuming, because a busy server is always building one.
 func (s *Server) pendingAtStartup(list instance.Worklist) (sealed bool, consuming int) {
 	// A key index stops at a segment that failed to load, so the later segments of its partition cannot become ready.
 	blocked := map[instance.PartitionID]bool{}
@@ -177,7 +182,7 @@ func (s *Server) pendingAtStartup(list instance.Worklist) (sealed bool, consumin
 			blocked[instance.IDOf(seg).PartitionID] {
 			continue
 		}
-		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && seg.EndedMicros <= s.serving.firstPass.UnixMicro() {
 			return true, 0
 		}
 		consuming++

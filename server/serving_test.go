@@ -103,6 +103,37 @@ func testStartingEndsAfterBacklog(t *testing.T) {
 	c.awaitServedBy(c.id)
 }
 
+// Segments that end after the restart must not extend the wait for a consumer that does not catch up.
+func TestStartingEndsWhileSegmentsAreSealed(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 2, 100, "")
+		c.add(0, 0, 100)
+		c.awaitDurable(1)
+		c.awaitServedBy(c.id)
+		c.srv.Close()
+		mustRemove(t, c.srv.env.SegmentDir())
+		release := c.deep.slow.hold(t)
+		c.start()
+		time.Sleep(5 * time.Second)
+		for _, seg := range c.segments(pb.SegmentStatus_SEGMENT_CONSUMING) {
+			if h := c.srv.segments.Get(seg.Name); seg.Partition == 1 {
+				h.Behind.Store(true)
+				c.srv.env.Unsettled.Mark(h.SegmentID())
+			}
+		}
+		release()
+		for i := 1; i <= 6; i++ {
+			time.Sleep(startGrace / 3)
+			if starting := c.srv.env.Starting.Load(); i < 3 && !starting || i > 3 && starting {
+				t.Fatalf("after %d seals, starting is %t", i-1, starting)
+			}
+			c.link.lose.Store(1) // the server sees the segment end before it has built the file
+			c.add(0, 100*i, 100)
+			c.awaitDurable(i + 1)
+		}
+	})
+}
+
 // A server does not load a table whose encryption key is unavailable, so its startup must not wait for that table.
 func TestStartingEndsWithLockedTable(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

@@ -2,10 +2,13 @@ package server
 
 import (
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -28,6 +31,31 @@ func TestDrainAfterStreamIsDeleted(t *testing.T) {
 		a.awaitEvents(50)
 		a.stream.Delete()
 		b := a.second()
+		a.drain()
+		b.awaitEvents(50)
+	})
+}
+
+// Kafka's reader does not return the error for a deleted topic, but retries and reports each attempt.
+func TestDrainWhileSourceWaitsForStream(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		a := newCluster(t, 1, 100, "")
+		a.add(0, 0, 50)
+		a.awaitEvents(50)
+		waiting := &replicaStream{Stream: a.stream}
+		waiting.held.Store(true)
+		var retries sync.WaitGroup
+		t.Cleanup(retries.Wait)
+		spare := *a
+		spare.open = func() ingest.Source { return waiting }
+		spare.opened = func(onRetry ingest.RetryFunc) {
+			retries.Go(func() {
+				for attempt := 1; retry.Sleep(t.Context(), time.Second); attempt++ {
+					onRetry(0, attempt, ingest.ErrNoStream)
+				}
+			})
+		}
+		b := spare.second()
 		a.drain()
 		b.awaitEvents(50)
 	})

@@ -68,6 +68,8 @@ type cluster struct {
 	open     func() ingest.Source // opens the server's source; nil uses the stream field
 	scrub    time.Duration        // Config.ScrubInterval; 0 means the default
 	scrubAge time.Duration        // Config.ScrubAge; 0 means the default
+	// opened receives the function by which the source reports the errors that it retries. It may be nil.
+	opened func(ingest.RetryFunc)
 	// diskUsed is the simulated disk usage, in GiB out of 100.
 	diskUsed *atomic.Uint64
 	// mappingsUsed is the simulated number of memory mappings, out of 100.
@@ -377,7 +379,10 @@ func (c *cluster) tryStart() error {
 	s, err := New(Config{
 		Instance: inst, Memory: c.memory,
 		DataDir: c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
-		OpenSource: func(context.Context, *schema.StreamConfig, ingest.RetryFunc) (ingest.Source, []string, error) {
+		OpenSource: func(_ context.Context, _ *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
+			if c.opened != nil {
+				c.opened(onRetry)
+			}
 			if c.open != nil {
 				return c.open(), nil, nil
 			}

@@ -94,7 +94,7 @@ func (s *Service) ExpectsWrites(table uint32, seq uint64) bool {
 		return false
 	}
 	c := s.Consumer(seg.Name)
-	return c == nil || !c.h.Refilling.Load() && !c.progress.Failing()
+	return c == nil || !c.h.Refilling.Load() && c.progress.Err() == nil
 }
 
 // AtEnd reports whether a partition's consumer was at the end of the stream after the given time. A

@@ -133,10 +133,11 @@ func (c *Consumer) followServing(ctx context.Context) {
 	}
 }
 
-// copyFromServing gives a cold replica the rows of the serving replicas, once the stream no longer has its partition.
+// copyFromServing gives a cold replica the rows of the serving replicas, if err says that the stream no longer has its partition.
 // A move of the segment could not finish otherwise. If it returns true, the consumer must exit; see copyJournalFromPeer.
-func (c *Consumer) copyFromServing(ctx context.Context) bool {
-	if !c.h.Cold.Load() || time.Now().Before(c.nextComparison) {
+func (c *Consumer) copyFromServing(ctx context.Context, err error) bool {
+	gone := errors.Is(err, ingest.ErrNoStream) || errors.Is(err, ingest.ErrUnknownPartition)
+	if !gone || !c.h.Cold.Load() || time.Now().Before(c.nextComparison) {
 		return false
 	}
 	switch behind, level := c.compareWithServing(ctx); {

@@ -68,6 +68,9 @@ func (c segmentSink) Prepare(ctx context.Context) (timeout time.Duration, err er
 	if reason := c.flushReason(); reason != "" && c.endAtThreshold(ctx, reason) {
 		return 0, streams.ErrDone
 	}
+	if c.copyFromServing(ctx, c.progress.Err()) { // Kafka's reader waits for a deleted topic to return
+		return 0, streams.ErrDone
+	}
 	if to := c.skipTo(); to != "" {
 		return 0, c.skip(ctx, to)
 	}
@@ -176,7 +179,7 @@ func (c segmentSink) Recover(ctx context.Context, err error) error {
 	case c.h.Refilling.Load() && c.copyJournalFromPeer(ctx):
 		// The block could not be fetched, but another replica had the rows in its journal.
 		return streams.ErrDone
-	case (errors.Is(err, ingest.ErrUnknownPartition) || errors.Is(err, ingest.ErrNoStream)) && c.copyFromServing(ctx):
+	case c.copyFromServing(ctx, err):
 		return streams.ErrDone
 	case errors.Is(err, ingest.ErrUnknownPartition):
 		c.clearUnknownWatermark()

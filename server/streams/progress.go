@@ -30,6 +30,7 @@ type Progress struct {
 	table     string     // the table's name in the partition's gauges
 	lastState string     // the state in the last report
 	report    pb.ConsumerReport
+	err       error // see Err
 	rate      RateMeter
 	newest    int64     // stream timestamp of the newest visible record, µs
 	asOf      time.Time // when the stream last reported the lag; zero if never
@@ -125,7 +126,7 @@ func (p *Progress) Record(b *BatchSummary) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r := &p.report
-	r.State, r.Error = ConsumerConsuming, ""
+	r.State, p.err = ConsumerConsuming, nil
 	if b.backlog {
 		r.State = ConsumerCatchingUp
 	}
@@ -160,7 +161,7 @@ func (p *Progress) recordIdleFetch(heard time.Time, caughtUp func(asOf time.Time
 	responsive := time.Since(p.asOf) < errorWindow
 	if p.report.State == ConsumerCatchingUp || p.report.State == ConsumerRetrying && !faulty ||
 		p.report.State == ConsumerNoPartition && responsive {
-		p.report.State, p.report.Error = ConsumerConsuming, ""
+		p.report.State, p.err = ConsumerConsuming, nil
 	}
 }
 
@@ -210,11 +211,7 @@ func (p *Progress) adjustForSilence(r *pb.ConsumerReport, now time.Time) {
 func (p *Progress) SetState(state string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.report.State = state
-	p.report.Error = ""
-	if err != nil {
-		p.report.Error = err.Error()
-	}
+	p.report.State, p.err = state, err
 }
 
 // Report returns the current report and updates the partition's gauges. It never contacts the stream, so
@@ -241,8 +238,11 @@ func (p *Progress) describe(sample func(*pb.ConsumerReport)) *pb.ConsumerReport 
 	r := &pb.ConsumerReport{
 		TableId: p.report.TableId, Partition: p.Partition, Segment: p.report.Segment, State: p.report.State,
 		OffsetText: p.report.OffsetText, HighWatermarkText: p.report.HighWatermarkText, LagRecords: p.report.LagRecords,
-		LagMillis: p.report.LagMillis, Error: p.report.Error, FreshnessMillis: -1, LossHorizonMillis: -1,
+		LagMillis: p.report.LagMillis, FreshnessMillis: -1, LossHorizonMillis: -1,
 		Rows: p.report.Rows, RowsPerSecond: p.rate.PerSecond(now),
+	}
+	if p.err != nil {
+		r.Error = p.err.Error()
 	}
 	if sample != nil {
 		sample(r)
@@ -285,11 +285,12 @@ func sawNoRecords(r *pb.ConsumerReport) bool {
 	return r.State == ConsumerConsuming && r.LagRecords < 0 && r.LagMillis < 0
 }
 
-// Failing reports whether the reader's last attempt to read ended with an error.
-func (p *Progress) Failing() bool {
+// Err returns the error that keeps the partition from being read, or nil. That includes the errors which
+// the source retries itself, and therefore never returns.
+func (p *Progress) Err() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.report.Error != ""
+	return p.err
 }
 
 // Offset returns the offset up to which the sink has stored the partition.

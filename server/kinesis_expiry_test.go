@@ -188,7 +188,7 @@ func TestReplicasStartAtTheSameRecord(t *testing.T) {
 	fetch := make(chan struct{})
 	b.open = func() ingest.Source { return delayedSource{c.open(), fetch} }
 	b.start()
-	eventually(t, "the second server is known", func() bool { return c.ctl.State().Instance(b.id) != nil })
+	eventually(t, "both servers are known", func() bool { return c.ctl.State().Instance(c.id) != nil && c.ctl.State().Instance(b.id) != nil })
 	c.createTable(2, 1000)
 	eventually(t, "the slow replica has a consumer", func() bool { return len(b.srv.consumers.All()) > 0 })
 	expire := c.put(0)

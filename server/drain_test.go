@@ -23,7 +23,7 @@ func (c *cluster) drain() {
 	})
 }
 
-// Only the drained server has the unsealed rows of a deleted topic.
+// Once the topic is deleted, a new replica cannot reread the unsealed rows. It must copy them from the drained server.
 func TestDrainAfterStreamIsDeleted(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		a := newCluster(t, 2, 100, "")

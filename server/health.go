@@ -36,8 +36,8 @@ func (s *Server) awaitsStream(seg *pb.Segment) bool {
 	return noFile && s.consumers.StreamUnreachable(seg.TableId, seg.Partition)
 }
 
-// isSuspended reports whether a segment waits for its table's encryption key, or for disk space for its key index.
-// One such table must block neither readiness nor the end of startup.
+// isSuspended reports whether a segment cannot be served because its table's encryption key is unavailable, or because
+// its primary key index has run out of disk space. Such a segment must block neither readiness nor the end of startup.
 func (s *Server) isSuspended(t *clusterview.Table, seg *pb.Segment) bool {
 	return instance.TableLocked(t) || s.keys.Paused(seg)
 }

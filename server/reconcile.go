@@ -268,7 +268,8 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment, h *segstor
 // lostConsumer reports whether a segment's consumer has exited without sealing it. DROP TABLE stops the consumers,
 // and UNDROP TABLE can follow before their segments have been dropped.
 func (s *Server) lostConsumer(h *segstore.Handle) bool {
-	// The order matters: a consumer that completes its segment seals it before it exits.
+	// Check the consumer before IsSealed. A consumer seals its segment and then exits, so the opposite order
+	// could mistake a normal completion for a lost consumer.
 	return s.consumers.Consumer(h.Name) == nil && !h.IsSealed() && !s.env.Draining.Load()
 }
 

@@ -229,7 +229,7 @@ func frozenBetween(then, now *clusterview.State, table uint32) bool {
 }
 
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
-// Leaves share the result, because the statement has paid for an identifier only once.
+// It decodes each identifier once, because a copy for each leaf would not be charged to the statement's memory.
 func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 	name := cmp.Or(leaf.AsOf, r.opt.Snapshot)
 	if name == "" {

@@ -168,7 +168,8 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	// Files that could not be deleted wait for the next collection, because each one reads the archive.
+	// The collection counts as done even if some files could not be deleted. Retrying them sooner would
+	// be costly, because every collection reads an old cluster state from the archive.
 	oc.collected, oc.blocksDue = time.Now(), false
 	return err
 }

@@ -164,8 +164,9 @@ func withoutLocks(held, removed []*pb.Lock) []*pb.Lock {
 	})
 }
 
-// maxDeadlockSteps limits a search for deadlocks, for which all commits wait. A step is the comparison of a lock with
-// the request of a waiting session, or of 64 bytes of their row numbers. A chain of 700 sessions on one table fits.
+// maxDeadlockSteps limits the work of one deadlock search. The search runs in the Raft state machine, so it delays all
+// commits. Comparing a held lock with a waiting session's request costs one step, plus one for each 64 bytes of row
+// bitmaps compared. The limit allows a chain of about 700 sessions that wait for each other on one table.
 const maxDeadlockSteps = 1 << 18
 
 // wouldDeadlock reports whether a session that holds the locks in held would wait for itself if it

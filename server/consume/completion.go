@@ -100,8 +100,9 @@ func (c *Consumer) abandon(end *pb.Segment, why error) {
 // rollOver starts the next segment and wakes the queries that wait for it.
 func (c *Consumer) rollOver(next *pb.Segment, carried *carryOver) {
 	c.startNext(next, carried)
-	// The ended segment has all its rows, so it can be queried and reported as serving. No consumer will
-	// clear its flags later. If this replica has yet to catch up, the next segment has inherited them.
+	// The ended segment has all its rows, so clear the flags that keep it from being queried or reported as
+	// serving. Nothing else would clear them, because this consumer is about to exit. If this replica is
+	// still behind the stream, it is the next segment that waits for it to catch up.
 	c.h.Behind.Store(false)
 	c.h.Cold.Store(false)
 	c.h.Refilling.Store(false)

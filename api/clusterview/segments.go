@@ -140,6 +140,14 @@ func (t *Table) From(partition uint32, sequence uint64) iter.Seq[*pb.Segment] {
 	}
 }
 
+// HasPartition reports whether the table has a record or a segment of a partition.
+func (t *Table) HasPartition(id uint32) bool {
+	for range t.From(id, 0) {
+		return true
+	}
+	return t.Partitions[id] != nil
+}
+
 // Changed yields the old and new version, nil if absent, of each segment that differs from before.
 // Its cost depends on the size of the change. Either table may be nil.
 func (t *Table) Changed(before *Table) iter.Seq2[*pb.Segment, *pb.Segment] {

@@ -35,13 +35,13 @@ func (r *runner) splitHybrid(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 }
 
 // splitHybridAt splits a hybrid leaf at a snapshot's time boundary.
-func splitHybridAt(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf, error) {
+func splitHybridAt(leaf *plan.Leaf, snap *namedSnapshot, err error) ([]*plan.Leaf, error) {
 	if err != nil {
 		return nil, err
 	}
-	at := snap.Of(leaf.Table.ID)
+	at := snap.Table(leaf.Table.ID, nil)
 	if at == nil {
-		at = snap.Of(leaf.Offline.ID)
+		at = snap.Table(leaf.Offline.ID, nil)
 	}
 	switch {
 	case at != nil && at.Boundary != nil:

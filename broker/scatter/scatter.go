@@ -201,7 +201,7 @@ type runner struct {
 	commit          uint64   // commit at which temporal tables were read
 	readNonTemporal bool     // the query read a non-temporal table
 
-	named map[string]*snapshot.Snapshot // the results of explicitSnapshot, by identifier
+	named map[string]*namedSnapshot // the results of explicitSnapshot, by identifier
 }
 
 // pinned returns the cluster state captured at the query's first read, so that all leaves see the

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
@@ -146,7 +147,7 @@ func (r *runner) tableSnapshot(ctx *fn.Context, leaf *plan.Leaf, st *clusterview
 		return nil, true, err
 	}
 	if snap != nil {
-		at, err := tableOf(snap, st, leaf.Table)
+		at, err := r.tableOf(ctx, snap, st, leaf.Table)
 		if err == nil && leaf.AsOf == "" {
 			r.reading.Note(at)
 		}
@@ -228,9 +229,17 @@ func frozenBetween(then, now *clusterview.State, table uint32) bool {
 	return false
 }
 
+// namedSnapshot is a snapshot that a statement or session has specified. All leaves of the statement share it,
+// because copies would not be charged to the statement's memory, and decoding can take milliseconds.
+type namedSnapshot struct {
+	*snapshot.Identifier
+
+	mu     sync.Mutex // guards tables
+	tables map[uint32]*snapshot.Table
+}
+
 // explicitSnapshot returns the snapshot that the statement or session specified for a leaf, or nil.
-// It decodes each identifier once, because a copy for each leaf would not be charged to the statement's memory.
-func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
+func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*namedSnapshot, error) {
 	name := cmp.Or(leaf.AsOf, r.opt.Snapshot)
 	if name == "" {
 		return nil, nil
@@ -239,14 +248,14 @@ func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.named[name] == nil {
-		snap, err := snapshot.Parse(name)
+		id, err := snapshot.Parse(name)
 		if err != nil {
 			return nil, err
 		}
 		if r.named == nil {
-			r.named = map[string]*snapshot.Snapshot{}
+			r.named = map[string]*namedSnapshot{}
 		}
-		r.named[name] = snap
+		r.named[name] = &namedSnapshot{Identifier: id, tables: map[uint32]*snapshot.Table{}}
 	}
 	return r.named[name], r.named[name].Check(cluster)
 }
@@ -254,15 +263,31 @@ func (r *runner) explicitSnapshot(leaf *plan.Leaf) (*snapshot.Snapshot, error) {
 // tableOf returns a table's entry in a snapshot. A table without an entry is readable only if it
 // has no ingestion partitions, because the snapshot's Raft log index alone then determines its
 // rows.
-func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
-	if at := snap.Of(t.ID); at != nil {
-		return at, nil
+func (r *runner) tableOf(ctx context.Context, snap *namedSnapshot, st *clusterview.State, t *schema.Table) (*snapshot.Table, error) {
+	if at := snap.Table(t.ID, nil); at != nil {
+		now, err := r.awaitIndex(ctx, r.s.view.State(), at.Index)
+		if err != nil || now.Tables[t.ID] == nil {
+			return at, err
+		}
+		return snap.withEnds(t.ID, now.Tables[t.ID]), nil
 	}
 	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
 	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q: the table was not read when the snapshot was taken", t.Name).
 		WithHint("Use pg_export_snapshot(), or a snapshot from a statement that read all of the required tables.")
+}
+
+// withEnds returns a table's entry with its end positions. t must be at least as new as the entry.
+// Transactions, cursors and caches keep the entry, so it omits the partitions that t does not have,
+// of which a forged identifier can list hundreds of thousands.
+func (s *namedSnapshot) withEnds(id uint32, t *clusterview.Table) *snapshot.Table {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.tables[id] == nil {
+		s.tables[id] = s.Table(id, t.HasPartition)
+	}
+	return s.tables[id]
 }
 
 // positions takes a snapshot of a table by determining the end position of each partition. For

@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// A forged identifier decodes to megabytes, and each of a statement's hundreds of scans keeps its snapshot.
+// A forged identifier has up to a megabyte, and each of a statement's hundreds of scans keeps its snapshot.
 func TestScansShareTheirSnapshot(t *testing.T) {
 	name := func(index uint64) string { return snapshot.New("c", snapshot.Table{ID: 1, Index: index}).String() }
 	r := &runner{opt: leaf.Options{Snapshot: name(7)}, reading: snapshot.NewTracker(&clusterview.State{ClusterID: "c"}, 0)}
-	of := func(asOf string) *snapshot.Snapshot {
+	of := func(asOf string) *namedSnapshot {
 		snap, err := r.explicitSnapshot(&plan.Leaf{AsOf: asOf})
 		if err != nil {
 			t.Fatal(err)

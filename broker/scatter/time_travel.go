@@ -66,7 +66,7 @@ func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer 
 	}
 	switch system := cmp.Or(leaf.Temporal.Clauses.System, r.opt.SystemTime); {
 	case snap != nil:
-		at, err := tableOf(snap, tr.st, leaf.Table)
+		at, err := r.tableOf(ctx, snap, tr.st, leaf.Table)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -83,7 +83,7 @@ func (s *Session) declare(ctx context.Context, r *Result, p *stmt.Prepared, d *p
 	}
 	spec := s.cursorSpec(ctx, d.Portalname, p.Text(), p.Inner, params)
 	spec.Bytes = pausedQueryBytes + sql.TreeBytes(spec.Text) + p.Parsed.SharedBytes() + p.PlanBytes + p.TableBytes() +
-		p.Inner.Resolution.Bytes() + s.txn.PinnedCatalogBytes() + ParameterBytes(params)
+		p.Inner.Resolution.Bytes() + s.pinnedBytes() + ParameterBytes(params)
 	if err := s.reserve(spec.Bytes + cursor.SpoolMemoryBytes); err != nil {
 		return err
 	}

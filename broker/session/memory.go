@@ -163,7 +163,13 @@ func (s *Session) dropStalePlans() {
 // PortalBytes estimates what a named portal for p keeps alive. The portal can outlive the statement and
 // its catalog.
 func (s *Session) PortalBytes(p *stmt.Prepared) int64 {
-	return pausedQueryBytes + p.Bytes() + p.TableBytes() + s.txn.PinnedCatalogBytes()
+	return pausedQueryBytes + p.Bytes() + p.TableBytes() + s.pinnedBytes()
+}
+
+// pinnedBytes estimates the state of the session that a cursor or a portal keeps alive after that state has changed:
+// the catalog, and the snapshot setting as text and as bytes.
+func (s *Session) pinnedBytes() int64 {
+	return s.txn.PinnedCatalogBytes() + 2*int64(len(s.settings.Parsed().Snapshot))
 }
 
 // HeldBytes returns the memory that the session is charged for, apart from its running statements.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -38,6 +39,21 @@ func TestSessionBudget(t *testing.T) {
 				t.Errorf("%d bytes are still charged", pool.Used())
 			}
 		})
+	}
+}
+
+func TestCursorIsChargedForItsSnapshot(t *testing.T) {
+	const cursors = 10
+	pool := resource.NewPool(256 << 20)
+	s := openSession(t, testengine.New(t).Engine(session.Config{Memory: pool}), session.Options{})
+	name := snapshot.New("c", make([]snapshot.Table, 100_000)...).String()
+	mustAsk(t, s, "BEGIN")
+	for i := range cursors {
+		mustAsk(t, s, fmt.Sprintf("SET snapshot = '%s'; DECLARE c%d CURSOR FOR SELECT 1; RESET snapshot", name, i))
+	}
+	mustAsk(t, s, "SELECT 1") // replaces the session's current request
+	if want := int64(cursors * len(name)); s.HeldBytes() < want {
+		t.Errorf("the session is charged %d bytes, want at least %d", s.HeldBytes(), want)
 	}
 }
 

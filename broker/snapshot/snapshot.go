@@ -7,14 +7,10 @@
 package snapshot
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"hash/crc32"
 	"hash/fnv"
-	"slices"
-
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // Snapshot identifies the versions of the tables that a query has read. It is immutable.
@@ -27,14 +23,6 @@ type Snapshot struct {
 // New returns a snapshot of tables, which must be sorted by ID.
 func New(cluster string, tables ...Table) *Snapshot {
 	return &Snapshot{tables, clusterKey(cluster)}
-}
-
-// Index returns the highest log index among the tables.
-func (s *Snapshot) Index() (index uint64) {
-	for i := range s.Tables {
-		index = max(index, s.Tables[i].Index)
-	}
-	return index
 }
 
 // Table is the version of one physical table. The OFFLINE and REALTIME parts of a hybrid table have
@@ -52,14 +40,6 @@ type Table struct {
 type End struct {
 	Partition uint32
 	Seq       uint64
-}
-
-// Of returns the entry of a table, or nil if the table was not read.
-func (s *Snapshot) Of(table uint32) *Table {
-	if i, ok := slices.BinarySearchFunc(s.Tables, table, func(t Table, id uint32) int { return cmp.Compare(t.ID, id) }); ok {
-		return &s.Tables[i]
-	}
-	return nil
 }
 
 // Key returns a map key that identifies the table version.
@@ -112,73 +92,4 @@ func (t *Table) append(dst []byte) []byte {
 		return append(dst, 0)
 	}
 	return binary.AppendVarint(append(dst, 1), *t.Boundary)
-}
-
-// Check returns an error if the snapshot belongs to another cluster.
-func (s *Snapshot) Check(cluster string) error {
-	if s.key != clusterKey(cluster) {
-		return sqlerr.New(sqlerr.InvalidParameter, "the snapshot belongs to a different cluster")
-	}
-	return nil
-}
-
-// Parse decodes an identifier from String. Invalid input fails with sqlerr.InvalidParameter.
-func Parse(name string) (*Snapshot, error) {
-	bad := sqlerr.New(sqlerr.InvalidParameter, "invalid snapshot identifier: %q", name).
-		WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
-	const maxBytes = 1 << 20 // enough for 100,000 partitions; decoding takes many times as much memory
-	if len(name) > maxBytes {
-		return nil, bad
-	}
-	raw, err := base64.RawURLEncoding.DecodeString(name)
-	if err != nil || len(raw) < 13 || raw[0] != version {
-		return nil, bad
-	}
-	body, sum := raw[:len(raw)-4], binary.LittleEndian.Uint32(raw[len(raw)-4:])
-	if crc32.ChecksumIEEE(body) != sum {
-		return nil, bad
-	}
-	d := decoder{src: body[9:]}
-	s := &Snapshot{key: binary.LittleEndian.Uint64(body[1:])}
-	for n := d.uvarint(); n > 0 && !d.bad; n-- {
-		s.Tables = append(s.Tables, d.table())
-	}
-	if d.bad || len(d.src) > 0 {
-		return nil, bad
-	}
-	return s, nil
-}
-
-// decoder reads an untrusted identifier.
-type decoder struct {
-	src []byte
-	bad bool
-}
-
-func (d *decoder) uvarint() uint64 {
-	x, n := binary.Uvarint(d.src)
-	if n <= 0 {
-		d.bad, d.src = true, nil
-		return 0
-	}
-	d.src = d.src[n:]
-	return x
-}
-
-func (d *decoder) table() Table {
-	t := Table{ID: uint32(d.uvarint()), Index: d.uvarint()}
-	last := uint32(0)
-	for n := d.uvarint(); n > 0 && !d.bad; n-- {
-		last += uint32(d.uvarint())
-		t.Ends = append(t.Ends, End{last, d.uvarint()})
-	}
-	if d.uvarint() == 1 {
-		x, n := binary.Varint(d.src)
-		if n <= 0 {
-			d.bad = true
-			return t
-		}
-		d.src, t.Boundary = d.src[n:], &x
-	}
-	return t
 }

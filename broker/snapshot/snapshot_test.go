@@ -16,14 +16,20 @@ func sample() *Snapshot {
 	)
 }
 
+func anyPartition(uint32) bool { return true }
+
 func TestIdentifierRoundTrip(t *testing.T) {
-	want := sample()
-	got, err := Parse(want.String())
-	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Fatalf("%+v, %v", got, err)
+	got, err := Parse(sample().String())
+	if err != nil {
+		t.Fatal(err)
 	}
-	if got.Of(3) == nil || got.Of(4) != nil || got.Of(8).Index != 901 {
-		t.Errorf("tables are not found: %+v", got)
+	for _, want := range sample().Tables {
+		if table := got.Table(want.ID, anyPartition); !reflect.DeepEqual(table, &want) {
+			t.Errorf("got %+v, want %+v", table, want)
+		}
+	}
+	if got.Table(4, anyPartition) != nil || got.Index() != 901 {
+		t.Errorf("got an entry for table 4, or the index %d instead of 901", got.Index())
 	}
 	if got.Check("c") != nil || sqlerr.Code(got.Check("d")) != sqlerr.InvalidParameter {
 		t.Errorf("the cluster: %v, %v", got.Check("c"), got.Check("d"))
@@ -47,11 +53,31 @@ func TestCorruptIdentifiers(t *testing.T) {
 	}
 }
 
+// A caller keeps at most one end position for each partition that exists.
+func TestForgedPartitionsAreNotKept(t *testing.T) {
+	id, err := Parse(sample().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := id.Table(3, func(partition uint32) bool { return partition == 4 }).Ends; !reflect.DeepEqual(got, []End{{4, 0}}) {
+		t.Errorf("got %v, want only partition 4", got)
+	}
+	for _, ends := range [][]End{{{4, 0}, {4, 1}}, {{4, 0}, {5, 0}, {4, 1}}} {
+		if _, err := Parse(New("c", Table{ID: 3, Ends: ends}).String()); sqlerr.Code(err) != sqlerr.InvalidParameter {
+			t.Errorf("%v: got %v, want SQLSTATE 22023", ends, err)
+		}
+	}
+}
+
 func FuzzParse(f *testing.F) {
 	f.Add(sample().String())
 	f.Fuzz(func(t *testing.T, name string) {
-		if s, err := Parse(name); err == nil && s.String() != name {
-			t.Errorf("%q is read as %q", name, s)
+		id, err := Parse(name)
+		if err != nil {
+			return
+		}
+		if table := id.Table(3, anyPartition); table != nil && table.Index > id.Index() {
+			t.Errorf("%q has the index %d, but a table at %d", name, id.Index(), table.Index)
 		}
 	})
 }

@@ -10,9 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 )
 
-// heldBatches keeps batches in memory up to maxBufferedGroupBytes, and spills the rest.
+// heldBatches keeps batches in memory while the statement can spare it, up to maxBufferedGroupBytes, and spills the rest.
 type heldBatches struct {
-	batches []*column.Batch
+	memory  bufferMemory
+	batches []bufferedBatch
 	bytes   int64
 	log     spillLog
 	sizes   []int // encoded size of each batch in log
@@ -20,13 +21,15 @@ type heldBatches struct {
 
 // add keeps b, even if it returns an error because b could not be spilled.
 func (h *heldBatches) add(b *column.Batch) error {
-	if h.bytes += column.MemoryBytes(b.Cols); h.bytes <= maxBufferedGroupBytes {
-		h.batches = append(h.batches, b)
-		return nil
+	if h.bytes += column.MemoryBytes(b.Cols); h.bytes <= maxBufferedGroupBytes && len(h.sizes) == 0 {
+		if entry, ok := h.memory.reserve(b, false); ok {
+			h.batches = append(h.batches, entry)
+			return nil
+		}
 	}
 	raw, err := batchcodec.Encode(b)
 	if err != nil {
-		h.batches = append(h.batches, b)
+		h.batches = append(h.batches, bufferedBatch{batch: b})
 		return err
 	}
 	h.log.tail, h.sizes = append(h.log.tail, raw...), append(h.sizes, len(raw))
@@ -36,11 +39,8 @@ func (h *heldBatches) add(b *column.Batch) error {
 // drain passes all batches to emit, and leaves h empty.
 func (h *heldBatches) drain(emit func(*column.Batch) error) error {
 	defer h.reset()
-	for i, b := range h.batches {
-		h.batches[i] = nil
-		if err := emit(b); err != nil {
-			return err
-		}
+	if err := h.memory.drain(h.batches, func(b *column.Batch, _ bool) error { return emit(b) }); err != nil {
+		return err
 	}
 	if len(h.sizes) == 0 {
 		return nil
@@ -63,6 +63,7 @@ func (h *heldBatches) drain(emit func(*column.Batch) error) error {
 }
 
 func (h *heldBatches) reset() {
+	h.memory.release(h.batches)
 	h.batches, h.bytes, h.sizes = nil, 0, nil
 	h.log.reset()
 }

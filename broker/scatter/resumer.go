@@ -56,6 +56,7 @@ type resumer struct {
 func (r *runner) newResumer(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch, bool) error) *resumer {
 	rs := &resumer{ctx: ctx, emit: emit}
 	rs.delivered.log.spill, rs.partials.log.spill, rs.fresh.log.spill = r.opt.Spill, r.opt.Spill, r.opt.Spill
+	rs.partials.memory.account, rs.fresh.memory.account = ctx.Memory, ctx.Memory
 	if leaf != nil {
 		volatile := func(e plan.Expr) bool { return plan.Contains(e, plan.IsVolatileCall) }
 		rs.aggregates = leaf.Aggregate

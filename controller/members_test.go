@@ -274,3 +274,22 @@ func copyTree(t *testing.T, from string) string {
 	}
 	return to
 }
+
+// A new leader has not missed any heartbeats yet, but must not count on a voter that it has never heard from.
+func TestNewLeaderKeepsQuorum(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		nodes := startThreeVoters(t, nil)
+		old, down := leader(t, nodes), follower(t, nodes)
+		down.stop()
+		time.Sleep(2 * DefaultLease)
+		if err := errors.Join(old.putSettingFor(t), old.cluster.Node.TransferLeadership()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "a new leader", func() bool { return leader(t, nodes) != old })
+		time.Sleep(time.Second)
+		changeMembership(t, leader(t, nodes), "", old.id, "would lose quorum: "+down.id)
+		if err := leader(t, nodes).putSettingFor(t); err != nil {
+			t.Errorf("the cluster cannot change any more: %v", err)
+		}
+	})
+}

@@ -259,11 +259,16 @@ func (v *Voters) checkChange(r *pb.ControllersRequest) error {
 	return v.checkMajority(r.Remove, voters)
 }
 
-// checkMajority rejects a removal that leaves no live majority.
+// checkMajority rejects a removal that leaves no live majority. Only voters that this leader has heard from
+// count as alive. The rejection is retryable while a new leader may still hear from the others.
 func (v *Voters) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
+	observed, code := v.Liveness.Leases.All(), http.StatusConflict
+	if v.Liveness.Leases.TermAge() <= v.Lease {
+		code = http.StatusServiceUnavailable
+	}
 	for id := range rest {
-		if _, member := v.memberOf(id); member && id != v.ID && v.Liveness.Leases.SinceHeartbeat(id) > v.Lease {
+		if _, member := v.memberOf(id); member && id != v.ID && !observed[id].Alive {
 			silent = append(silent, id)
 		}
 	}
@@ -272,7 +277,7 @@ func (v *Voters) checkMajority(gone string, rest map[string]string) error {
 	case len(rest) == 0:
 		return apierr.Conflict("cannot remove controller %s: it is the only voter", gone)
 	case 2*(len(rest)-len(silent)) <= len(rest):
-		return apierr.Conflict("removing controller %s would lose quorum: %s is not responding", gone, strings.Join(silent, ", "))
+		return api.Errorf(code, "removing controller %s would lose quorum: %s is not responding", gone, strings.Join(silent, ", "))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestInvalidChanges(t *testing.T) {
-	v := &Voters{Cluster: proposertest.New(t), ID: "c1", Now: time.Now}
+	v := &Voters{Cluster: proposertest.New(t), Liveness: NewTracker(Config{Now: time.Now}), ID: "c1", Now: time.Now}
 	if err := v.checkChange(&pb.ControllersRequest{Remove: "c1"}); !errors.Is(err, api.ErrConflict) {
 		t.Errorf("got %v, want %v", err, api.ErrConflict)
 	}

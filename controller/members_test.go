@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -291,5 +292,17 @@ func TestNewLeaderKeepsQuorum(t *testing.T) {
 		if err := leader(t, nodes).putSettingFor(t); err != nil {
 			t.Errorf("the cluster cannot change any more: %v", err)
 		}
+	})
+}
+
+// A controller that was removed but is still running has no leader, so a join request must go on to the others.
+func TestJoinPassesLeaderlessController(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		nodes := startVoters(t, 4, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
+		first := slices.MinFunc(nodes, func(a, b *testNode) int { return strings.Compare(a.grpcL.Addr().String(), b.grpcL.Addr().String()) })
+		changeMembership(t, leader(t, nodes), "", first.id, "")
+		time.Sleep(5 * time.Second)
+		startCandidate(t, "new", nodes...)
+		waits(t, leader(t, nodes), "new")
 	})
 }

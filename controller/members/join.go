@@ -22,6 +22,9 @@ const electionGrace = 10 * time.Second
 
 const solePeerWait = "waiting for the leader of an existing cluster before starting a new one"
 
+// noLeader is the note in the response of a controller that cannot forward a join request.
+const noLeader = "the cluster has no leader"
+
 // RunJoinLoop sends join requests to the other controllers whenever this controller has no leader,
 // until shutdown. A controller can be without a leader because its disk is empty, it was removed,
 // its address changed or its data directory is a copy. If no controller has a Raft log yet, the
@@ -94,6 +97,9 @@ func (v *Voters) requestJoin(others []string) (why string) {
 		case res.Empty:
 			empty++
 			continue
+		case res.ClusterId == "" || res.Note == noLeader:
+			why = res.Note // that controller may have been removed or cut off, while the next one has a leader
+			continue
 		default:
 			why = res.Note
 		}
@@ -159,7 +165,7 @@ func (v *Voters) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.
 	}
 	leader, err := v.Cluster.LeaderClient()
 	if err != nil {
-		return &pb.JoinResponse{ClusterId: here, Note: "the cluster has no leader"}, nil
+		return &pb.JoinResponse{ClusterId: here, Note: noLeader}, nil
 	}
 	res, err := leader.Join(proposer.Forwarded(ctx), r)
 	return res, api.FromStatus(err)

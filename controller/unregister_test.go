@@ -87,3 +87,20 @@ func testDroppedComesBack(t *testing.T) {
 		t.Errorf("the third process is %v", in)
 	}
 }
+
+// Autoscaling gives each instance a new ID, and every status request of a follower carries all heartbeats.
+func TestHeartbeatsOfUnregisteredInstancesAreDropped(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("gone", 1))
+		register(t, n, serverInstance("silent", 2))
+		time.Sleep(2 * DefaultLease)
+		if code, body := n.call(t, "DELETE", "/instances/gone", ""); code != http.StatusOK {
+			t.Fatal(body)
+		}
+		time.Sleep(2 * retentionPeriod)
+		if seen := n.liveness.Leases.All(); seen["gone"].Heartbeat != nil || seen["silent"].Heartbeat == nil {
+			t.Errorf("the leader has the heartbeats %v", seen)
+		}
+	})
+}

@@ -2,11 +2,13 @@ package members
 
 import (
 	"cmp"
+	"maps"
 	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // Leases records the last heartbeat of every instance. It exists only in the leader's memory and is
@@ -43,6 +45,16 @@ func (l *Leases) Reset() {
 	l.since = l.now()
 	l.seen = map[string]report{}
 	clear(l.suspects)
+}
+
+// prune discards what is stored for the instances that are no longer registered in st. It spares those with a valid
+// lease, which may have registered after st.
+func (l *Leases) prune(st *state.State) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	gone := func(id string) bool { return st.Instance(id) == nil && l.now().Sub(l.seen[id].at) > l.lease }
+	maps.DeleteFunc(l.suspects, func(id string, _ map[string]uint32) bool { return gone(id) })
+	maps.DeleteFunc(l.seen, func(id string, _ report) bool { return gone(id) })
 }
 
 // record stores a heartbeat. It returns the heartbeat number that the instance may use as the base

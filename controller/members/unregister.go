@@ -13,12 +13,13 @@ import (
 // RemoveUnresponsive unregisters instances that hold no segments and have sent no heartbeat for
 // ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. An instance with
 // operator-assigned tags or a pool stays registered, so that it still has those settings if it
-// returns.
+// returns. RemoveUnresponsive also discards the heartbeats of all instances that have been unregistered.
 func (t *Tracker) RemoveUnresponsive(ctx context.Context) error {
+	st := t.Cluster.State()
+	t.Leases.prune(st)
 	if t.ForgetAfter <= 0 {
 		return nil
 	}
-	st := t.Cluster.State()
 	for in := range st.Instances() {
 		tuned := in.TagsSet && len(in.Tags) > 0 || in.PoolSet
 		if in.Role == pb.Role_ROLE_CONTROLLER || tuned || st.Held(0, in.Id) != (state.Held{}) ||

@@ -1,6 +1,7 @@
 package scale
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -23,7 +24,7 @@ type key struct{ role, tenant string }
 
 type groupHistory struct {
 	began   time.Time
-	disks   []point // mean segment bytes per instance over time, oldest first
+	disks   []point // total segment bytes over time, oldest first
 	desired []point
 	actual  []point // number of live instances over time
 }
@@ -48,7 +49,7 @@ func (h *History) of(g Group, now time.Time) *groupHistory {
 }
 
 // Growth records the size of a group's segment files and returns their growth in bytes per second.
-// It uses the mean per instance, so that instances that join or leave do not look like growth.
+// It uses the group's total, which does not change when segments move between instances.
 func (h *History) Growth(g Group, now time.Time) float64 {
 	if len(g.Instances) == 0 {
 		return 0
@@ -57,16 +58,17 @@ func (h *History) Growth(g Group, now time.Time) float64 {
 	for _, i := range g.Instances {
 		used += i.segmentBytes()
 	}
-	mean := used / float64(len(g.Instances))
 	p := h.of(g, now)
 	if n := len(p.disks); n == 0 || now.Sub(p.disks[n-1].at) >= sampleEvery {
-		p.disks = append(since(p.disks, now.Add(-growthWindow)), point{now, mean})
+		p.disks = append(since(p.disks, now.Add(-growthWindow)), point{now, used})
 	}
-	first := p.disks[0]
-	if now.Sub(first.at) < minGrowthWindow {
+	if now.Sub(p.disks[0].at) < minGrowthWindow {
 		return 0
 	}
-	return (mean - first.value) * float64(len(g.Instances)) / now.Sub(first.at).Seconds()
+	// The total dips while a server restarts or is replaced. Measuring from such a sample would count the recovery as
+	// growth, so the baseline is the highest of the oldest samples.
+	base := slices.MaxFunc(p.disks[:(len(p.disks)+3)/4], func(a, b point) int { return cmp.Compare(a.value, b.value) })
+	return (used - base.value) / now.Sub(base.at).Seconds()
 }
 
 // Hold applies the scale-down stabilization window to the advice a. It recommends fewer replicas

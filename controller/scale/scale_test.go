@@ -122,14 +122,14 @@ func TestGrowth(t *testing.T) {
 	for minute := range 30 {
 		n := 2
 		if minute > 20 {
-			n = 4 // new instances with the same usage
+			n = 4 // new instances take over half of the segments
 		}
 		other := uint64(minute) << 20 // the growth of other files does not count
-		g := Group{Instances: repeat(n, Instance{DiskUsed: uint64(minute)*60*1000 + other, DiskOther: other, DiskTotal: gb})}
+		g := Group{Instances: repeat(n, Instance{DiskUsed: uint64(minute*60*4000/n) + other, DiskOther: other, DiskTotal: gb})}
 		got = h.Growth(g, noon.Add(time.Duration(minute)*time.Minute))
 	}
 	if got < 3900 || got > 4100 {
-		t.Errorf("four disks that fill by 1,000 bytes a second each grow by %f", got)
+		t.Errorf("disks that together fill by 4,000 bytes a second grow by %f", got)
 	}
 }
 
@@ -155,5 +155,36 @@ func TestSettings(t *testing.T) {
 	settings := map[string]string{PolicyPrefix + "server": "min=2", PolicyPrefix + "SERVER.a": "min=3"}
 	if a, b, c := PolicyOf(settings, Server, "a").Min, PolicyOf(settings, Server, "b").Min, PolicyOf(settings, Broker, "a").Min; a != 3 || b != 2 || c != 0 {
 		t.Errorf("minima %d, %d, %d, want 3, 2, 0", a, b, c)
+	}
+}
+
+// The segments that the remaining servers take over are not growth. Otherwise every scale-in would be undone.
+func TestMovedSegmentsAreNotGrowth(t *testing.T) {
+	four := repeat(4, Instance{CPU: 0.1, DiskUsed: 30 * gb, DiskTotal: 100 * gb})
+	for name, instancesAt := range map[string]func(minute int) []Instance{
+		"scale-in": func(minute int) []Instance {
+			if minute < 60 {
+				return four
+			}
+			return repeat(2, Instance{CPU: 0.1, DiskUsed: 60 * gb, DiskTotal: 100 * gb})
+		},
+		"replaced server": func(minute int) []Instance {
+			if minute >= 60 && minute < 70 {
+				return four[:3]
+			} else if minute >= 70 && minute < 100 {
+				return append(four[:3:3], Instance{CPU: 0.1, DiskUsed: uint64(minute-70) * gb, DiskTotal: 100 * gb})
+			}
+			return four
+		},
+	} {
+		var h History
+		for minute := range 600 {
+			g, now := Group{Role: Server, Instances: instancesAt(minute)}, noon.Add(time.Duration(minute)*time.Minute)
+			g.Growth = h.Growth(g, now)
+			if a := Advise(g, DefaultPolicy, nil, now); a.Desired != 2 {
+				t.Errorf("%s, minute %d: recommended %d servers, want 2: %+v", name, minute, a.Desired, a.Reasons)
+				break
+			}
+		}
 	}
 }

@@ -188,3 +188,13 @@ func TestMovedSegmentsAreNotGrowth(t *testing.T) {
 		}
 	}
 }
+
+func TestScheduleThatNeverFires(t *testing.T) {
+	s, err := ParseSchedule(SchedulePrefix+"x", "role=server; replicas=40; cron=0 8 31 4 *; for=1h")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if s.Active(noon) {
+		t.Error("a schedule for April 31 is active")
+	}
+}

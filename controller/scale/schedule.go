@@ -71,9 +71,13 @@ func Schedules(settings map[string]string) (out []Schedule) {
 }
 
 // Active reports whether now is within a scheduled load peak, or at most s.Lead before one.
-func (s *Schedule) Active(now time.Time) bool { return !s.peak(now).After(now.Add(s.Lead)) }
+func (s *Schedule) Active(now time.Time) bool {
+	peak := s.peak(now)
+	return !peak.IsZero() && !peak.After(now.Add(s.Lead))
+}
 
-// peak returns the start of the current peak or, if none is in progress, of the next one.
+// peak returns the start of the current peak or, if none is in progress, of the next one. It returns
+// the zero time if the schedule never fires.
 func (s *Schedule) peak(now time.Time) time.Time { return s.begins.Next(now.Add(-s.For)) }
 
 func (s *Schedule) until(now time.Time) time.Time { return s.peak(now).Add(s.For) }

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/placement"
@@ -52,4 +53,37 @@ func testScaleAdvice(t *testing.T) {
 	if status, body = n.call(t, "GET", "/v1/scale?tenant=none", ""); status != 404 {
 		t.Errorf("an unknown tenant: %d %s", status, body)
 	}
+}
+
+// adviceForServers sends a heartbeat with the given CPU utilization for each server, and returns the new recommendation.
+func adviceForServers(t *testing.T, n *testNode, cpu float64, ids ...string) scale.Advice {
+	t.Helper()
+	for _, id := range ids {
+		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: id, Usage: &pb.Usage{Cpu: cpu, DiskTotal: 100}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	n.advisor.Recommend(n.State(), n.liveness.Leases.All())
+	var got placement.ScaleAdvice
+	n.get(t, "/v1/scale?role=server", &got)
+	return got.Groups[0]
+}
+
+// The last heartbeat of a server that died in a backlog must not keep adding servers.
+func TestScaleAdviceIgnoresLagOfDeadServer(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		lagging := &pb.ConsumerReport{TableId: n.createTable(t).Id, State: "CATCHING_UP", LagMillis: time.Hour.Milliseconds()}
+		register(t, n, serverInstance("alive", 1))
+		register(t, n, serverInstance("dead", 2))
+		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "dead", Consumers: []*pb.ConsumerReport{lagging, lagging}}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * DefaultLease)
+		for _, r := range adviceForServers(t, n, 0.5, "alive").Reasons {
+			if r.Signal == "lag" {
+				t.Errorf("the reasons include %+v", r)
+			}
+		}
+	})
 }

@@ -172,6 +172,9 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 				g.Instances = append(g.Instances, usageOf(o.Heartbeat))
 			}
 		}
+		if !o.Alive {
+			continue // its last heartbeat is out of date, and other servers take over its partitions
+		}
 		for _, consumer := range o.Heartbeat.GetConsumers() {
 			g := x.of(scale.Server, tables[consumer.TableId].serverTenant)
 			// If a table ingests its stream through transactional commits, only the servers that

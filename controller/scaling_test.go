@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -83,6 +84,27 @@ func TestScaleAdviceIgnoresLagOfDeadServer(t *testing.T) {
 		for _, r := range adviceForServers(t, n, 0.5, "alive").Reasons {
 			if r.Signal == "lag" {
 				t.Errorf("the reasons include %+v", r)
+			}
+		}
+	})
+}
+
+// A scale-in must leave enough servers for a table that follows the cluster's replication setting.
+func TestScaleAdviceKeepsDefaultReplication(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		if _, err := n.EnsureTable(t.Context(), []byte(testSchema), []byte(strings.Replace(testTable, `,"replication":"1"`, "", 1))); err != nil {
+			t.Fatal(err)
+		}
+		if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.scale.policy.server":"hold=0s"}`); status != 200 {
+			t.Fatalf("setting a policy: %d %s", status, body)
+		}
+		var ids []string
+		for i, id := range []string{"a", "b", "c"} {
+			register(t, n, serverInstance(id, uint32(1+i)))
+			ids = append(ids, id)
+			if a, want := adviceForServers(t, n, 0.01, ids...), min(len(ids), 2); a.Desired != want {
+				t.Errorf("with %d idle servers: recommended %d, want %d: %+v", len(ids), a.Desired, want, a.Reasons)
 			}
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/controller/assign"
@@ -51,7 +52,7 @@ type scaling struct {
 type tableDemand struct {
 	config                     []byte
 	brokerTenant, serverTenant string
-	replication                int
+	def                        *schema.Table // only its type and config are set
 }
 
 // tableDemands returns the autoscaling inputs of each table with a valid config. It reuses the
@@ -61,8 +62,8 @@ func tableDemands(st *state.State, previous map[uint32]tableDemand) map[uint32]t
 	for tab := range st.Tables() {
 		if d, ok := previous[tab.Id]; ok && bytes.Equal(d.config, tab.ConfigJson) {
 			demands[tab.Id] = d
-		} else if cfg, _, _, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err == nil {
-			demands[tab.Id] = tableDemand{tab.ConfigJson, cfg.BrokerTenant, cfg.ServerTenant, cfg.Replication}
+		} else if cfg, _, typ, _, err := pinotconf.ParsePinotTable(tab.ConfigJson); err == nil {
+			demands[tab.Id] = tableDemand{tab.ConfigJson, cfg.BrokerTenant, cfg.ServerTenant, &schema.Table{Type: typ, Config: cfg}}
 		}
 	}
 	return demands
@@ -159,7 +160,7 @@ func scaleGroups(st *state.State, tables map[uint32]tableDemand, observed map[st
 		}
 		x.of(scale.Broker, d.brokerTenant)
 		g := x.of(scale.Server, d.serverTenant)
-		g.Replication = max(g.Replication, d.replication)
+		g.Replication = max(g.Replication, clusterstate.Replication(d.def, st.Setting(clusterstate.SettingReplication), st.Instances()))
 	}
 	for in := range st.Instances() {
 		role := lookup.RoleName(in.Role)

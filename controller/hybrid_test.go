@@ -583,3 +583,37 @@ func testLateRowsDoNotExpire(t *testing.T) {
 		t.Errorf("expired %v, kept %v", names, kept)
 	}
 }
+
+// A table that is paused for its storage quota resumes only after retention has deleted segments, and retention waits
+// for RealtimeToOfflineSegmentsTask. The task must therefore not wait for the table to resume.
+func TestHaltedConsumersDoNotBlockOfflineMove(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t)
+		_, realtime := l.hybrid()
+		const day = 86_400_000_000
+		now := l.now.Load()
+		propose(t, l, realtime.Id, 0)
+		name := consuming(l.testNode, realtime.Id, 0).Name
+		if _, err := l.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: loadServer, Segment: name, EndOffset: offset(9), Rows: 9, Records: 9}); err != nil {
+			t.Fatal(err)
+		}
+		publish := &pb.PublishSegmentRequest{InstanceId: loadServer, Segment: name, Crc: 1, Bytes: 1, HasTime: true, MinTime: now - 20*day, MaxTime: now - 5*day}
+		if _, err := l.PublishSegment(t.Context(), publish); err != nil {
+			t.Fatal(err)
+		}
+		f := func(state string, daysAgo int64, want bool) {
+			t.Helper()
+			report := &pb.ConsumerReport{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: state}
+			if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{report}}); err != nil {
+				t.Fatal(err)
+			}
+			if got := l.boundaries.SealedBefore(l.State(), realtime, now-daysAgo*day, now-(daysAgo-2)*day); got != want {
+				t.Errorf("%s, rows from before %d days ago: sealed is %t", state, daysAgo, got)
+			}
+		}
+		f("PAUSED", 10, true)
+		f("PAUSED", 6, false) // the unread records may have such rows
+		f("NO_PARTITION", 3, true)
+		f("CATCHING_UP", 10, false)
+	})
+}

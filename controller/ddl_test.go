@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -271,6 +272,36 @@ func TestBucketsOfAnOwnerAreLimited(t *testing.T) {
 			if !strings.Contains(fmt.Sprint(err), "PURGE DROPPED TABLE") {
 				t.Errorf("%s: got %v, want the limit", what, err)
 			}
+		}
+	})
+}
+
+// A broker that shuts down waits for its open transactions, which still need the tables that they have created.
+func TestPendingTableSurvivesBrokerDrain(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, &pb.Instance{Id: "broker", Role: pb.Role_ROLE_BROKER})
+		d, err := n.tables.Parse([]byte(testOfflineTable), []byte(testSchema))
+		if err != nil {
+			t.Fatal(err)
+		}
+		create := tables.CreateCommand(d)
+		create.GetCreateTable().Table.Pending = &pb.PendingTable{Broker: "broker", TimeMicros: time.Now().UnixMicro()}
+		if _, err := n.cluster.Propose(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		for range 120 {
+			if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "broker", Draining: true}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if n.State().NumTables() != 1 {
+			t.Error("the table was dropped while its broker was running")
+		}
+		time.Sleep(time.Minute)
+		if n.State().NumTables() != 0 {
+			t.Error("the table has outlived its broker")
 		}
 	})
 }

@@ -263,7 +263,8 @@ func (mgr *Manager) DropPending(ctx context.Context) error {
 	var cmds []*pb.Command
 	for tab := range mgr.Cluster.State().Tables() {
 		p := tab.Pending
-		if p == nil || mgr.Liveness.Leases.Alive(p.Broker) || mgr.Now().Sub(time.UnixMicro(p.TimeMicros)) < pendingGrace {
+		// A broker that is draining counts as running, because it lets its open transactions finish.
+		if p == nil || mgr.Liveness.Leases.SinceHeartbeat(p.Broker) <= mgr.Liveness.Lease || mgr.Now().Sub(time.UnixMicro(p.TimeMicros)) < pendingGrace {
 			continue
 		}
 		cmds = append(cmds, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name}}},

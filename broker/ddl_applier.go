@@ -126,16 +126,27 @@ func (d *ddlApplier) AllocateSequence(ctx context.Context, sequence uint32, coun
 // Abandon implements txn.DDLApplier.
 func (d *ddlApplier) Abandon(table string) { d.dropPending(table, nil) }
 
+// dropRetryDelay is the wait between attempts to drop an uncommitted table.
+const dropRetryDelay = 10 * time.Second
+
 // dropPending drops an uncommitted table in the background. unconfirmed is the request that creates the table if
 // its outcome is unknown, and otherwise nil.
 func (d *ddlApplier) dropPending(table string, unconfirmed *pb.ApplyDDLRequest) {
 	b := d.src.b
+	// The leader drops only the tables of dead brokers, so the requests must outlast an outage of the controllers.
+	send := func(r *pb.ApplyDDLRequest) error {
+		for {
+			if _, err := b.cfg.Controller.ApplyDDL(b.ctx, r); !errors.Is(err, api.ErrUnavailable) || !retry.Sleep(b.ctx, dropRetryDelay) {
+				return err
+			}
+		}
+	}
 	safego.BestEffort(&b.wg, func() {
 		if unconfirmed != nil {
 			// The drop could overtake the request. Whatever a retry returns, the first attempt has no effect after it.
-			b.cfg.Controller.ApplyDDL(b.ctx, unconfirmed)
+			_ = send(unconfirmed)
 		}
-		_, err := b.cfg.Controller.ApplyDDL(b.ctx, &pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
+		err := send(&pb.ApplyDDLRequest{ProtocolVersion: api.ProtocolVersion, Commands: ddl.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
 		}
@@ -230,6 +241,6 @@ func (b *Broker) dropAbandonedTables() {
 			return
 		}
 		b.cfg.Logger.Warn("could not drop tables created by abandoned transactions", "err", err)
-		retry.Sleep(b.ctx, 10*time.Second)
+		retry.Sleep(b.ctx, dropRetryDelay)
 	}
 }

@@ -118,6 +118,31 @@ func TestCanceledPendingTableIsDropped(t *testing.T) {
 	})
 }
 
+// outage is a controller that is unavailable until a given time.
+type outage struct {
+	api.Controller
+	until time.Time
+}
+
+func (o outage) ApplyDDL(ctx context.Context, r *pb.ApplyDDLRequest) (*pb.ApplyDDLResponse, error) {
+	if time.Now().Before(o.until) {
+		return nil, api.ErrUnavailable
+	}
+	return o.Controller.ApplyDDL(ctx, r)
+}
+
+// Nobody else drops the table while its broker keeps running.
+func TestPendingTableIsDroppedAfterOutage(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		log := &slowLog{tables: 1}
+		b := &Broker{ctx: t.Context(), cfg: Config{Controller: outage{log, time.Now().Add(time.Hour)}, Logger: slog.New(slog.DiscardHandler)}}
+		newDDLApplier(&source{b: b}, nil).Abandon("t~1")
+		if b.wg.Wait(); log.tables != 0 {
+			t.Error("the hidden table remains")
+		}
+	})
+}
+
 // abandonedTables is a controller whose watch lists two uncommitted tables of Broker_1. The leader has since dropped one.
 type abandonedTables struct {
 	api.Controller

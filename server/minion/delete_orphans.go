@@ -1,6 +1,7 @@
 package minion
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -40,6 +41,9 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 			return err
 		}
 	}
+	if o.failures > 0 {
+		return fmt.Errorf("deleted %d orphaned files, but could not delete %d: %w", o.found.Objects, o.failures, o.firstFailure)
+	}
 	return w.Result(o.found)
 }
 
@@ -51,6 +55,9 @@ type orphanScanner struct {
 	pending []objstore.Info
 	scanned uint64
 	found   orphansFound
+	// A failed deletion does not end the search, because every search would end at the same object.
+	failures     int
+	firstFailure error
 }
 
 // orphansFound is the result of the task.
@@ -91,8 +98,11 @@ func (o *orphanScanner) flush(ctx context.Context) error {
 	}
 	for _, key := range alone {
 		if !o.dry {
-			if err := o.w.m.cfg.DeepStore.Delete(ctx, key); err != nil {
-				return err
+			if err := o.w.m.cfg.DeepStore.Delete(ctx, key); ctx.Err() != nil {
+				return ctx.Err()
+			} else if err != nil {
+				o.failures, o.firstFailure = o.failures+1, cmp.Or(o.firstFailure, err)
+				continue
 			}
 			o.w.m.log.Info("orphaned file deleted", "key", key, "bytes", sizes[key])
 		}

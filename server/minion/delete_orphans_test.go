@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -46,5 +48,54 @@ func TestOrphanCleanupRespectsIdleClusters(t *testing.T) {
 		if err := w.checkSoleCluster(t.Context()); (err == nil) != (cluster == "own") {
 			t.Errorf("with a year-old state of cluster %q: %v", cluster, err)
 		}
+	}
+}
+
+// allOrphans is a fake controller that references no object.
+type allOrphans struct{ Controller }
+
+func (allOrphans) ReportSubtask(_ context.Context, r *pb.ReportSubtaskRequest) (*pb.ReportSubtaskResponse, error) {
+	return &pb.ReportSubtaskResponse{Orphans: r.Objects}, nil
+}
+
+// lockedObject is a deep store that refuses to delete one object.
+type lockedObject struct {
+	objstore.Store
+	key string
+}
+
+func (s lockedObject) Delete(ctx context.Context, key string) error {
+	if key == s.key {
+		return objstore.ErrRejected
+	}
+	return s.Store.Delete(ctx, key)
+}
+
+func TestOrphanCleanupContinuesAfterFailedDeletion(t *testing.T) {
+	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer deep.Close()
+	keys := []string{"segments/a", "segments/b", "loads/c"}
+	for _, key := range keys {
+		if err := deep.Put(t.Context(), key, strings.NewReader("x"), 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	view := clusterview.New("minion", slog.New(slog.DiscardHandler))
+	ctx, stop := context.WithCancel(t.Context())
+	view.Run(ctx, emptyCluster{stop: stop})
+	cfg := Config{Instance: &pb.Instance{}, Controller: allOrphans{}, DeepStore: lockedObject{deep, keys[0]}}
+	w := newWork(&Minion{cfg: cfg, view: view, log: slog.New(slog.DiscardHandler)}, &pb.SubtaskAttempt{Settings: []byte(`{"olderThanNanos":-1000000000}`)})
+	if err := deleteOrphans(t.Context(), w); !errors.Is(err, objstore.ErrRejected) {
+		t.Errorf("got %v, want the error of the failed deletion", err)
+	}
+	left := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		_, err := deep.Head(t.Context(), key)
+		return errors.Is(err, objstore.ErrNotFound)
+	})
+	if !slices.Equal(left, keys[:1]) {
+		t.Errorf("the objects %v are left, want %v", left, keys[:1])
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -273,4 +274,35 @@ func copyTree(t *testing.T, from string) string {
 		t.Fatal(err)
 	}
 	return to
+}
+
+// A new leader has not missed any heartbeats yet, but must not count on a voter that it has never heard from.
+func TestNewLeaderKeepsQuorum(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		nodes := startThreeVoters(t, nil)
+		old, down := leader(t, nodes), follower(t, nodes)
+		down.stop()
+		time.Sleep(2 * DefaultLease)
+		if err := errors.Join(old.putSettingFor(t), old.cluster.Node.TransferLeadership()); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "a new leader", func() bool { return leader(t, nodes) != old })
+		time.Sleep(time.Second)
+		changeMembership(t, leader(t, nodes), "", old.id, "would lose quorum: "+down.id)
+		if err := leader(t, nodes).putSettingFor(t); err != nil {
+			t.Errorf("the cluster cannot change any more: %v", err)
+		}
+	})
+}
+
+// A controller that was removed but is still running has no leader, so a join request must go on to the others.
+func TestJoinPassesLeaderlessController(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		nodes := startVoters(t, 4, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
+		first := slices.MinFunc(nodes, func(a, b *testNode) int { return strings.Compare(a.grpcL.Addr().String(), b.grpcL.Addr().String()) })
+		changeMembership(t, leader(t, nodes), "", first.id, "")
+		time.Sleep(5 * time.Second)
+		startCandidate(t, "new", nodes...)
+		waits(t, leader(t, nodes), "new")
+	})
 }

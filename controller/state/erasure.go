@@ -34,25 +34,21 @@ func (t *tx) abortUnfilteredLoads(purge *pb.Job) error {
 	return nil
 }
 
-// fenceBlocks advances Partition.WipedIndex of the tables that were purged since their last wipe. The
-// wipe job can then erase their uncommitted blocks. It cannot tell a block with purged rows from
+// purgedTables returns the tables, including dropped ones, on which a purge has ever begun. The job history
+// cannot tell, because it is trimmed.
+func (s *State) purgedTables() []*pb.Table {
+	return slices.DeleteFunc(slices.Collect(s.KeptTables()), func(tab *pb.Table) bool { return s.window.Table(tab.Id).GetErasedMicros() == 0 })
+}
+
+// fenceBlocks advances Partition.WipedIndex of a table if a purge has been in progress since its last wipe. The
+// wipe job can then erase the table's uncommitted blocks. It cannot tell a block with purged rows from
 // one of an open transaction, so such transactions fail from now on.
-func (t *tx) fenceBlocks() {
-	for job := range t.Jobs() {
-		p := t.Partition(job.TableId, clusterstate.WritePartition)
-		if job.Kind != clusterstate.JobPurge || p == nil {
-			continue
-		}
-		// A purge stays open long after it has removed the rows, until the replaced files are deleted.
-		purged := job.Status == pb.JobStatus_JOB_DONE && job.Number > p.WipedIndex
-		for other := range t.TablePartitions(job.TableId) {
-			purged = purged || other.PurgedIndex > p.WipedIndex
-		}
-		if purged {
-			p = clone(p)
-			p.WipedIndex = t.Index
-			t.setPartition(p)
-		}
+func (t *tx) fenceBlocks(tableID uint32) {
+	p := t.Partition(tableID, clusterstate.WritePartition)
+	if p != nil && (t.window.Table(tableID).GetUnwipedIndex() > p.WipedIndex || t.Purging(tableID)) {
+		p = clone(p)
+		p.WipedIndex = t.Index
+		t.setPartition(p)
 	}
 }
 
@@ -88,12 +84,11 @@ func (s *State) SparedDroppedTables(tab *pb.Table) (names []string) {
 	return slices.Compact(names)
 }
 
-// purgeDroppedCopies deletes the dropped tables that may hold the rows that a purge job removes from
-// another table. No server has a dropped table, so it cannot be rewritten instead.
-func (t *tx) purgeDroppedCopies(purge *pb.Job) {
-	tab := t.keptTable(purge.TableId)
+// purgeDroppedCopies deletes the dropped tables that may hold the rows that a purge removes from the table
+// purged. No server has a dropped table, so it cannot be rewritten instead.
+func (t *tx) purgeDroppedCopies(purged *pb.Table) {
 	for d := range t.DroppedTables() { // the map is copy-on-write, so the loop may modify it
-		if d.Table.Id != purge.TableId && d.Counterpart != purge.TableId && t.isErasedWith(d.Table, tab) {
+		if d.Table.Id != purged.GetId() && d.Counterpart != purged.GetId() && t.isErasedWith(d.Table, purged) {
 			t.purgeDropped(d.Table.Id)
 			t.window.startMicros = max(t.window.startMicros, d.TimeMicros) // a restore must not bring the rows back
 		}

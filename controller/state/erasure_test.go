@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -18,7 +19,9 @@ func TestWipeFencesUploadedBlocks(t *testing.T) {
 	old := m.newObject("old")
 	purge := m.job(begin(clusterstate.JobPurge, tab))
 	m.must(begin(clusterstate.JobWipe, 0))
-	m.must(m.uploadedWrite(tab, old)) // the purge is still running
+	m.rejected(api.ErrConflict, "were erased after", m.uploadedWrite(tab, old)) // a purge stays open after it has removed the rows
+	old = m.newObject("during")
+	m.must(m.uploadedWrite(tab, old))
 	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
 	m.must(begin(clusterstate.JobWipe, 0))
 	m.rejected(api.ErrConflict, "were erased after", m.uploadedWrite(tab, old))
@@ -26,4 +29,27 @@ func TestWipeFencesUploadedBlocks(t *testing.T) {
 	recent := m.newObject("recent")
 	m.must(begin(clusterstate.JobWipe, 0))
 	m.must(m.uploadedWrite(tab, recent))
+}
+
+// The job history is trimmed, and operators can delete from it, so a wipe must not depend on it.
+func TestWipeFollowsForgottenPurge(t *testing.T) {
+	m, tab := writable(t)
+	m.must(together(bareTable("source"), bareTable("other")))
+	source := m.st.TableByName("source")
+	m.must(adoption("clone", m.manifestOf(source)))
+	old := m.newObject("old")
+	finish := func(kind string, table uint32) *pb.Job {
+		j := m.job(&pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: table}}}})
+		m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: j.Id, ExpectedVersion: j.Version, Status: pb.JobStatus_JOB_DONE}}})
+		return j
+	}
+	finish(clusterstate.JobPurge, tab)
+	purge := finish(clusterstate.JobPurge, source.Id)
+	for i := 0; m.st.Job(purge.Id) != nil; i++ {
+		finish(fmt.Sprint("kind", i), 0)
+	}
+	m.must(together(deleteTable("clone"), deleteTable("other")))
+	m.beginJob(clusterstate.JobWipe, 0)
+	m.expectDropped("other")
+	m.rejected(api.ErrConflict, "were erased after", m.uploadedWrite(tab, old))
 }

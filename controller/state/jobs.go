@@ -31,20 +31,17 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 	switch {
 	case err != nil:
 	case j.Kind == clusterstate.JobPurge:
-		t.purgeDroppedCopies(j)
+		t.purgeDroppedCopies(t.Table(j.TableId))
 		t.dropRejected(j.TableId)
 		err = t.abortUnfilteredLoads(j)
 	case j.Kind == clusterstate.JobWipe:
-		t.fenceBlocks()
 		// A request may have raced with the purge, and no later event is certain to discard its records.
 		for tab := range t.Tables() {
 			t.dropRejected(tab.Id)
 		}
-		// A clone that still had the rows may have been dropped since the purge.
-		for purge := range t.Jobs() {
-			if purge.Kind == clusterstate.JobPurge {
-				t.purgeDroppedCopies(purge)
-			}
+		for _, tab := range t.purgedTables() {
+			t.fenceBlocks(tab.Id)
+			t.purgeDroppedCopies(tab) // a clone that still had the rows may have been dropped since the purge
 		}
 	}
 	return j, err

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,5 +89,38 @@ func TestRetentionDoesNotRestartPurge(t *testing.T) {
 		if st := c.ctl.State(); st.Purging(oldest.TableId) || st.Segment(oldest.Name) != nil {
 			t.Error("the purge has not ended, or retention has not resumed")
 		}
+	})
+}
+
+// A DELETE in one of its input segments aborts an attempt at a purge. Steady ones must not abort all attempts.
+func TestPurgeOutlastsSteadyDeletes(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		c := f.first
+		const rows = 1000
+		f.exec("CREATE TABLE busy (n int)")
+		f.exec(fmt.Sprintf("INSERT INTO busy SELECT generate_series(1, %d)", rows))
+		c.startMinion()
+		c.post("/v1/tables/busy/purge", `{"where":"n = 1"}`, http.StatusOK)
+		purge := func() *pb.Job {
+			jobs := slices.Collect(c.ctl.State().Jobs())
+			return jobs[slices.IndexFunc(jobs, func(j *pb.Job) bool { return j.Kind == clusterstate.JobPurge })]
+		}
+		left := rows - 1
+		for n := 2; n < rows && purge().Status == pb.JobStatus_JOB_RUNNING; n++ {
+			release := c.deep.slow.hold(t) // the minion's upload is still in progress at the next DELETE
+			time.Sleep(2 * time.Second)
+			if _, err := f.conn.Exec(t.Context(), fmt.Sprint("DELETE FROM busy WHERE n = ", n)); err == nil {
+				left--
+			} else if !strings.Contains(err.Error(), "40001") {
+				t.Fatal(err)
+			}
+			release()
+			time.Sleep(time.Millisecond)
+		}
+		if job := purge(); job.Status != pb.JobStatus_JOB_DONE {
+			t.Fatalf("the purge is %s: %s", job.Status, job.Error)
+		}
+		awaitResult(t, f.conn, "SELECT count(*) FROM busy", fmt.Sprintln(left))
 	})
 }

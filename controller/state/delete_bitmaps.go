@@ -29,7 +29,7 @@ const (
 )
 
 // markDeleted deletes rows. It returns a conflict if a row was deleted or its segment replaced
-// concurrently.
+// concurrently, or if a purge has reserved the segment.
 func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 	size := 0
 	for _, d := range deletes {
@@ -42,8 +42,11 @@ func (t *tx) markDeleted(tab *pb.Table, deletes []*pb.SegmentRows) error {
 	if err != nil || len(deletes) == 0 {
 		return err
 	}
-	written := t.written(tab.Id)
+	written, reserved := t.written(tab.Id), t.reservedSegments(tab.Id)
 	for _, d := range deletes {
+		if reserved[d.Segment] {
+			return apierr.Conflict("table %q: a purge is rewriting segment %s", tab.Name, d.Segment)
+		}
 		seg, err := t.chosenSegment(tab, d)
 		if err != nil {
 			return err

@@ -22,6 +22,9 @@ import (
 //
 // A subtask is reassigned only after its attempt is aborted, which fences the old worker.
 
+// MaxSubtaskAttempts is the number of attempts after which a subtask has failed.
+const MaxSubtaskAttempts = 4
+
 // JobLoads iterates, oldest first, over the loads of a background job. Each load records one
 // attempt to run one of the job's subtasks.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] { return s.work.JobLoads(job) }
@@ -87,6 +90,27 @@ func (s *State) swapInputs(l *pb.Load) ([]*pb.Segment, error) {
 		out = append(out, seg)
 	}
 	return out, nil
+}
+
+// reservedSegments returns the inputs of a table's purge subtasks that are in their last attempt. A delete in
+// an input aborts the attempt, so steady deletes would fail every purge. In the last attempt, the delete fails instead.
+func (s *State) reservedSegments(tableID uint32) map[string]bool {
+	if s.window.Table(tableID).GetUnwipedIndex() == 0 {
+		return nil // the table has no purge, so its deletes need not scan its loads
+	}
+	reserved, attempts := map[string]bool{}, map[[2]uint64]int{}
+	for l := range s.TableLoads(tableID) {
+		if job := s.JobByNumber(l.Job); job.GetKind() != schema.TaskPurge || job.Status != pb.JobStatus_JOB_RUNNING {
+			continue
+		}
+		subtask := [2]uint64{l.Job, uint64(l.Subtask)}
+		if attempts[subtask]++; attempts[subtask] >= MaxSubtaskAttempts && l.Status == pb.LoadStatus_LOAD_OPEN {
+			for _, name := range l.Replaces {
+				reserved[name] = true
+			}
+		}
+	}
+	return reserved
 }
 
 // stageSwap validates and stages the output segments of a subtask attempt, which servers then

@@ -31,7 +31,7 @@ func (s Status) IsTerminal() bool { return s == Done || s == Overtaken || s == F
 
 // A subtask is tried up to MaxAttempts times, with exponential backoff from initialBackoff.
 const (
-	MaxAttempts    = 4
+	MaxAttempts    = state.MaxSubtaskAttempts
 	initialBackoff = 20 * time.Second
 )
 

@@ -230,6 +230,48 @@ func TestLeaderReportsDamagedSegments(t *testing.T) {
 	})
 }
 
+// A prefix that cannot be listed must neither hide the damage in others, nor make its own objects count as missing.
+func TestScrubberContinuesAfterListError(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		var denied atomic.Pointer[string]
+		n := startSingleNode(t, func(c *Config) {
+			c.ScrubInterval = time.Second
+			c.DeepStore = objstore.WithHooks(newDeepStore(t), objstore.Hooks{Before: func(_ context.Context, op objstore.Op, key string) error {
+				if prefix := denied.Load(); op == objstore.OpList && prefix != nil && strings.HasPrefix(key, *prefix) {
+					return errors.New("access denied")
+				}
+				return nil
+			}})
+		})
+		denied.Store(new("loads/"))
+		tab := n.createTable(t)
+		register(t, n, serverInstance("Server_a_1", 1))
+		propose(t, n, tab.Id, 0)
+		n.addDurableSegment(t, tab.Id, "loads/a.seg")
+		n.addDurableSegment(t, tab.Id, "segments/b.seg")
+		n.awaitArchiveHealth(t, "b.seg is missing")
+		denied.Store(new("none/"))
+		n.awaitArchiveHealth(t, "a.seg is missing")
+		denied.Store(new("loads/"))
+		time.Sleep(archive.ScrubPeriod)
+		n.awaitArchiveHealth(t, "a.seg is missing") // known damage is not forgotten
+	})
+}
+
+// addDurableSegment seals one row of partition 0 as a segment with the given key. It uploads nothing.
+func (n *testNode) addDurableSegment(t *testing.T, table uint32, key string) (name string) {
+	t.Helper()
+	seg := consuming(n, table, 0)
+	end := &pb.EndSegmentRequest{InstanceId: seg.Replicas[0], Segment: seg.Name, EndOffset: offset(int(seg.Sequence) + 1), Rows: 1, Records: 1}
+	_, errEnd := n.EndSegment(t.Context(), end)
+	_, errPublish := n.PublishSegment(t.Context(), &pb.PublishSegmentRequest{InstanceId: seg.Replicas[0], Segment: seg.Name})
+	_, err := n.DurableSegment(t.Context(), &pb.DurableSegmentRequest{Segment: seg.Name, Uri: n.cfg.DeepStore.URI(key)})
+	if err := errors.Join(errEnd, errPublish, err); err != nil {
+		t.Fatal(err)
+	}
+	return seg.Name
+}
+
 // If the followers are stopped first, the leader loses its quorum before its next periodic archive
 // pass. It must still archive the latest state when it shuts down.
 func TestShutdownArchivesWithoutQuorum(t *testing.T) {

@@ -104,6 +104,7 @@ type scrubber struct {
 	nextFull time.Time
 	versions map[uint64]uint64      // the version of each object in the last full pass, by key; both are hashed
 	damaged  []reference            // what the last pass found; checked in every pass until repaired
+	faults   map[string]string      // what is wrong with those objects, by key
 	sealed   map[reference]bool     // the damaged objects whose table has been sealed
 	backups  map[string][]reference // the segment files of each backup, by the URI of its manifest
 }
@@ -122,17 +123,26 @@ func (s *scrubber) pass(ctx context.Context) error {
 		s.readManifests(ctx)
 	}
 	refs, versions, modified := append(s.references(full), s.damaged...), map[uint64]uint64{}, map[string]bool{}
-	faults, err := findFaults(ctx, s.arc.DeepStore, refs, func(listed objstore.Info) {
+	faults, unlisted, err := findFaults(ctx, s.arc.DeepStore, refs, func(listed objstore.Info) {
 		key, version := xxhash.Sum64String(listed.Key), xxhash.Sum64String(listed.Version)
 		if was, known := s.versions[key]; known && was != version {
 			modified[listed.Key] = true
 		}
 		versions[key] = version
 	})
-	if err != nil {
-		return err
+	// The objects that could not be listed keep their earlier status.
+	for _, r := range refs {
+		key := xxhash.Sum64String(r.key)
+		if version, known := s.versions[key]; known && unlisted[r.key] {
+			versions[key] = version
+		}
 	}
-	if full {
+	for key, fault := range s.faults {
+		if unlisted[key] {
+			faults[key] = fault
+		}
+	}
+	if s.faults = faults; full {
 		s.versions, s.nextFull = versions, time.Now().Add(max(s.arc.ScrubInterval, time.Duration(len(versions))*fullScrubTimePerObject))
 	}
 	for _, r := range refs {
@@ -152,7 +162,7 @@ func (s *scrubber) pass(ctx context.Context) error {
 	}
 	slices.Sort(found)
 	s.arc.recovery.reportDamaged(s.arc.Log, slices.Compact(found))
-	return s.sealDamaged(ctx)
+	return errors.Join(err, s.sealDamaged(ctx))
 }
 
 // references adds the files of backups, which only their manifests name, to those of the current
@@ -236,9 +246,13 @@ func (s *scrubber) tablesWithLostRows(ctx context.Context) map[uint32]bool {
 }
 
 // findFaults returns what is wrong with each damaged object, by key. It scans each top-level
-// directory that refs point into, and calls visit for the objects that it comes across.
-func findFaults(ctx context.Context, deep objstore.Store, refs []reference, visit func(objstore.Info)) (map[string]string, error) {
-	faults, longest, prefixes := map[string]string{}, map[string]reference{}, map[string]string{}
+// directory that refs point into, and calls visit for the objects that it comes across. If a scan fails,
+// findFaults continues with the others, and returns the keys of that directory as unlisted, with the error.
+func findFaults(
+	ctx context.Context, deep objstore.Store, refs []reference, visit func(objstore.Info),
+) (faults map[string]string, unlisted map[string]bool, failed error) {
+	faults, unlisted = map[string]string{}, map[string]bool{}
+	longest, prefixes := map[string]reference{}, map[string]string{}
 	for _, r := range refs {
 		if faults[r.key] = "is missing"; r.bytes > longest[r.key].bytes {
 			longest[r.key] = r
@@ -271,9 +285,16 @@ func findFaults(ctx context.Context, deep objstore.Store, refs []reference, visi
 			}
 			return objstore.EndOf(prefix)
 		})
-		if err != nil {
-			return nil, err
+		if err == nil {
+			continue
+		}
+		failed = errors.Join(failed, err)
+		for _, key := range wanted {
+			if strings.HasPrefix(key, prefix) {
+				unlisted[key] = true
+				delete(faults, key)
+			}
 		}
 	}
-	return faults, nil
+	return faults, unlisted, failed
 }

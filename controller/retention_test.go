@@ -3,7 +3,9 @@ package controller
 import (
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -330,4 +332,45 @@ func TestOldestFirst(t *testing.T) {
 			t.Errorf("%v may go: %v, want %v", f.names, err, f.want)
 		}
 	}
+}
+
+// createExpiringTable creates a REALTIME table with a retention of one hour and no time column, and returns its
+// one sealed segment.
+func (n *testNode) createExpiringTable(t *testing.T, name string) *pb.Segment {
+	t.Helper()
+	rename := strings.NewReplacer(`"events"`, strconv.Quote(name), `"timeColumnName":"ts"`, `"retentionTimeUnit":"HOURS","retentionTimeValue":"1"`)
+	if _, err := n.EnsureTable(t.Context(), []byte(rename.Replace(testSchema)), []byte(rename.Replace(testTable))); err != nil {
+		t.Fatal(err)
+	}
+	id := n.State().TableByName(name).Id
+	propose(t, n, id, 0)
+	segment := n.addDurableSegment(t, id, "segments/"+name+".seg")
+	return n.State().Segment(segment)
+}
+
+// startWithFastClock starts a controller with a server. The returned function advances the controller's clock.
+func startWithFastClock(t *testing.T) (n *testNode, advance func(time.Duration)) {
+	var ahead atomic.Int64
+	n = startSingleNode(t, func(c *Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		c.Lease = 24 * time.Hour
+	})
+	register(t, n, serverInstance("Server_a_1", 1))
+	return n, func(d time.Duration) { ahead.Add(int64(d)) }
+}
+
+func TestExpireContinuesAfterError(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n, advance := startWithFastClock(t)
+		n.createExpiringTable(t, "first")
+		later := n.createExpiringTable(t, "later")
+		unreadable := &pb.Table{Name: "first", Type: "OFFLINE", ConfigJson: []byte(`{`), Schema: n.State().TableByName("first").Schema}
+		if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: unreadable}}}); err != nil {
+			t.Fatal(err)
+		}
+		advance(2 * time.Hour)
+		if err := n.gc.Expire(t.Context()); err == nil || clusterstate.Visible(n.State().Segment(later.Name)) {
+			t.Errorf("got %v, and the segment of the later table is %v", err, n.State().Segment(later.Name))
+		}
+	})
 }

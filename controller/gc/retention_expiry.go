@@ -93,8 +93,8 @@ type expiryPass struct {
 const maxExpiryPause = time.Hour
 
 // Expire deletes the segments whose rows are all past their table's retention, and counts the
-// segments that cannot expire.
-func (c *Collector) Expire(ctx context.Context) error {
+// segments that cannot expire. An error in one table does not stop the expiry of the others.
+func (c *Collector) Expire(ctx context.Context) (failed error) {
 	st := c.Cluster.State()
 	blocked, policy := unexpirable{}, st.Setting(settings.ImplausibleTime)
 	pass := &expiryPass{st, map[uint32]int64{}}
@@ -119,20 +119,16 @@ func (c *Collector) Expire(ctx context.Context) error {
 			pass.due[tab.Id] = due
 		}
 		blocked.add(tab.Name, kept)
-		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
-			return err
+		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err == nil && len(names) > 0 {
+			err = c.runRetentionJob(ctx, st, tab, names)
 		}
-		if len(names) > 0 {
-			if err := c.runRetentionJob(ctx, st, tab, names); err != nil {
-				return err
-			}
-		}
+		failed = cmp.Or(failed, err)
 	}
 	c.lastExpiry.Store(pass)
 	if old := c.unexpirable.Swap(&blocked); blocked.segments > 0 && (old == nil || old.segments != blocked.segments) {
 		c.Log.Warn("retention cannot expire some segments", "segments", blocked.segments, "first", blocked.first)
 	}
-	return nil
+	return failed
 }
 
 // unexpirable summarizes the segments that the last retention pass could not expire.

@@ -58,8 +58,6 @@ func planOffline(s *Scope) ([]Subtask, error) {
 		return nil, errNoOffline
 	case at < 0 || !s.Def.Schema.Fields[at].IsEpochBased():
 		return nil, errNoTimes
-	case hasOpenBackfill(s):
-		return nil, nil
 	}
 	m := &mover{s: s, field: &s.Def.Schema.Fields[at]}
 	tick := m.field.Tick()
@@ -72,7 +70,7 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
 		return nil, nil
 	}
-	if err := m.checkNotLoaded(offline, from, to); err != nil {
+	if err := cmp.Or(checkNoBackfill(s), m.checkNotLoaded(offline, from, to)); err != nil {
 		return nil, err
 	}
 	return m.subtask(offline, from, to)
@@ -94,16 +92,17 @@ func (m *mover) checkNotLoaded(offline *pb.Table, from, to int64) error {
 	return nil
 }
 
-// hasOpenBackfill reports whether a batch load into the REALTIME table is in progress. If the task
+// checkNoBackfill rejects a move while a batch load into the REALTIME table is in progress. If the task
 // advanced its watermark past the timestamps of that load's rows, it would never copy them to the
-// OFFLINE table.
-func hasOpenBackfill(s *Scope) bool {
+// OFFLINE table. The loads take priority, because the table accepts no more of them after the first move.
+func checkNoBackfill(s *Scope) error {
 	for l := range s.State.TableLoads(s.Table.Id) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Mode == pb.LoadMode_LOAD_APPEND {
-			return true
+			return fmt.Errorf("cannot move rows while load %d into the REALTIME table is in progress: "+
+				"let it finish or abort it, and load further files into the OFFLINE table", l.Id)
 		}
 	}
-	return false
+	return nil
 }
 
 // mover plans which time bucket of a REALTIME table to copy to the OFFLINE table next.

@@ -228,10 +228,18 @@ func TestMovesWaitForLoads(t *testing.T) {
 	if res.Err() != nil {
 		t.Fatal(res.Err())
 	}
-	for st, want := range map[*state.State]int{h.state(): 1, st: 0} {
-		if subtasks, err := planOffline(&Scope{State: st, Now: time.Unix(1000*3600, 0), Table: h.realtime, Def: def}); len(subtasks) != want || err != nil {
-			t.Errorf("%d units, want %d; %v", len(subtasks), want, err)
-		}
+	plan := func(st *state.State, hour int64) ([]Subtask, error) {
+		return planOffline(&Scope{State: st, Now: time.Unix(hour*3600, 0), Table: h.realtime, Def: def})
+	}
+	if subtasks, err := plan(h.state(), 1000); len(subtasks) != 1 || err != nil {
+		t.Errorf("without a load: %v, %v", subtasks, err)
+	}
+	if subtasks, err := plan(st, 106); len(subtasks) != 0 || err != nil {
+		t.Errorf("before the move is due: %v, %v", subtasks, err)
+	}
+	// Overlapping loads can postpone the move indefinitely, so the operator must learn why.
+	if subtasks, err := plan(st, 1000); len(subtasks) != 0 || err == nil || !strings.Contains(err.Error(), "load 100") {
+		t.Errorf("got %v, %v, want an error that names the load", subtasks, err)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -69,7 +70,7 @@ func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *p
 // RetentionStep is the job step that deletes expired segments. If materialized views must freeze them first,
 // it continues in the background, because the leader's other duties cannot wait for a query.
 func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
-	if isPurgingPartition(st, job.TableId) || isChangingBuckets(st, job.TableId) {
+	if isPurgingPartition(st, job.TableId) || isChangingBuckets(st, job.TableId, c.Now()) {
 		return nil, nil
 	}
 	if len(st.FrozenInto(job.TableId)) == 0 {
@@ -108,10 +109,24 @@ func isPurgingPartition(st *state.State, tableID uint32) bool {
 	return false
 }
 
+// maxRewriteStall is how long retention waits for a rewrite on which no minion works.
+const maxRewriteStall = time.Hour
+
 // isChangingBuckets reports whether a table is being copied to new buckets. Retention waits for that too, because the
-// rewrite fails if one of the table's segments expires.
-func isChangingBuckets(st *state.State, tableID uint32) bool {
-	return st.JobByNumber(st.Table(tableID).GetRewrite().GetJob()).GetStatus() == pb.JobStatus_JOB_RUNNING
+// rewrite fails if one of the table's segments expires. A rewrite has no time limit, so one that has stalled does not count.
+func isChangingBuckets(st *state.State, tableID uint32, now time.Time) bool {
+	job := st.JobByNumber(st.Table(tableID).GetRewrite().GetJob())
+	if job.GetStatus() != pb.JobStatus_JOB_RUNNING {
+		return false
+	}
+	active := job.ChangedMicros
+	for l := range st.JobLoads(job.Number) {
+		if l.Status == pb.LoadStatus_LOAD_OPEN && !l.Built {
+			return true // the attempt is aborted if its minion stops reporting
+		}
+		active = max(active, l.TouchedMicros)
+	}
+	return now.Sub(time.UnixMicro(active)) < maxRewriteStall
 }
 
 // expireSegments deletes the expired segments of a job's table. It recomputes them, because the job

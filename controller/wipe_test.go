@@ -122,3 +122,32 @@ func TestWipeFailsWhileDiscardedFilesExist(t *testing.T) {
 		})
 	})
 }
+
+// A cluster that keeps dropping tables always has some tombstones.
+func TestWipeIgnoresLaterDrops(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		server := serverInstance("Server_a_1", 1)
+		server.Build = "test"
+		register(t, n, server)
+		begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: clusterstate.JobWipe, Subject: "cluster"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := 0; i < 30 && n.State().Job(begun.Id).Status == pb.JobStatus_JOB_RUNNING; i++ {
+			tab := n.createTable(t)
+			propose(t, n, tab.Id, 0)
+			n.addDurableSegment(t, tab.Id, fmt.Sprint("segments/events/", i))
+			if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events", Permanent: true}}}); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: server.Id, AppliedIndex: n.State().Index, Wiped: begun.Number}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		if job := n.State().Job(begun.Id); job.Status != pb.JobStatus_JOB_DONE {
+			t.Errorf("the job is %s: %s", job.Status, job.Progress)
+		}
+	})
+}

@@ -116,14 +116,9 @@ func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.Ad
 }
 
 // hasPendingOwnerlessFiles reports whether files of dropped tables or deleted backups are still awaiting
-// deletion. Purge jobs do not wait for such files. Files that were released after the wipe began do not count,
-// because a busy table always has some.
+// deletion from the deep store. Purge jobs do not wait for such files. Files that were released after the wipe began do not count,
+// because a busy cluster always has some. Servers delete their own copies before they report the wipe.
 func hasPendingOwnerlessFiles(st *state.State, wipe *pb.Job) bool {
-	for file := range st.Deleted() {
-		if st.Table(file.TableId) == nil {
-			return true
-		}
-	}
 	return slices.ContainsFunc(erasedFiles(st), func(file *pb.ReleasedFile) bool { return file.Index <= wipe.Number })
 }
 

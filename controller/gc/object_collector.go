@@ -46,6 +46,8 @@ type objectCollector struct {
 	// collected is when the previous collection ended. blocksDue is set if leases were swept since.
 	collected time.Time
 	blocksDue bool
+	// wipeJob is the latest wipe job that has made a collection due.
+	wipeJob uint64
 	// failedDeletes counts the failed deletions of the current step.
 	failedDeletes atomic.Int64
 }
@@ -104,7 +106,9 @@ func (oc *objectCollector) collectAndWipe(ctx context.Context, st *state.State) 
 		return oc.collect(ctx)
 	}
 	// Collect first, so that the wipe need not read or judge objects that nothing needs.
-	oc.collected, oc.blocksDue = time.Time{}, true
+	if oc.wipeJob != job {
+		oc.wipeJob, oc.collected, oc.blocksDue = job, time.Time{}, true
+	}
 	failed := oc.collect(ctx)
 	if oc.blocksDue && failed != nil {
 		return failed
@@ -164,11 +168,9 @@ func (oc *objectCollector) collect(ctx context.Context) (err error) {
 	}
 	err = oc.deleteFiles(ctx, slices.DeleteFunc(files, func(file *pb.ReleasedFile) bool { return file.Index > oldest.Index }))
 	if oc.blocksDue {
-		if err := oc.deleteBlockObjects(ctx, oldest); err != nil {
-			return err
-		}
+		err = errors.Join(err, oc.deleteBlockObjects(ctx, oldest))
 	}
-	// The collection counts as done even if some files could not be deleted. Retrying them sooner would
+	// The collection counts as done even if some objects could not be deleted. Retrying them sooner would
 	// be costly, because every collection reads an old cluster state from the archive.
 	oc.collected, oc.blocksDue = time.Now(), false
 	return err

@@ -147,6 +147,38 @@ func TestLeftoverCleanupStopsInOutage(t *testing.T) {
 	})
 }
 
+func TestLeftoverCleanupListsClustersOnce(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		type cleanup struct{}
+		lists := 0
+		l := newLoader(t, func(c *Config) {
+			c.Now = time.Now
+			c.DeepStore = objstore.WithHooks(c.DeepStore, objstore.Hooks{Before: func(ctx context.Context, op objstore.Op, key string) error {
+				if op == objstore.OpList && ctx.Value(cleanup{}) != nil && key == "state/" {
+					lists++
+				}
+				return nil
+			}})
+		})
+		listsFor := func(n int) int {
+			for i := range n {
+				if _, err := l.loads.Abort(t.Context(), &pb.AbortLoad{Load: l.begin(fmt.Sprint(i), "append").ID, Reason: "by test"}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(loads.Period / 3) // the loads are archived, and the leader's own cleanup is not due yet
+			lists = 0
+			if err := l.loads.DeleteLeftovers(context.WithValue(t.Context(), cleanup{}, true)); err != nil {
+				t.Fatal(err)
+			}
+			return lists
+		}
+		if one, five := listsFor(1), listsFor(5); one == 0 || five != one {
+			t.Errorf("the cleanup lists the clusters %d times for one load, and %d times for five", one, five)
+		}
+	})
+}
+
 func newLoader(t *testing.T, options ...func(*Config)) *loader {
 	l := &loader{t: t, dir: t.TempDir()}
 	l.now.Store(time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC).UnixMicro())

@@ -11,6 +11,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -273,6 +274,7 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var done []uint64
 	var failure error // a lasting error of one load must not stop the cleanup of the others
+	otherClusters := sync.OnceValues(func() ([]string, error) { return archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID) })
 	for l := range st.Loads() {
 		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Cleaned || !mgr.Archive.IsArchivedUntil(time.UnixMicro(l.FinishedMicros)) {
 			continue
@@ -284,7 +286,7 @@ func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 			done = append(done, l.Id)
 			continue
 		}
-		others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID)
+		others, err := otherClusters()
 		if err != nil {
 			// The deep store is unavailable. The leader's other duties cannot wait for a timeout for each load.
 			failure = fmt.Errorf("could not list the clusters in the deep store: %w", err)

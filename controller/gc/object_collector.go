@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
@@ -49,7 +48,7 @@ type objectCollector struct {
 	// wipeJob is the latest wipe job that has made a collection due.
 	wipeJob uint64
 	// failedDeletes counts the failed deletions of the current step.
-	failedDeletes atomic.Int64
+	failedDeletes int
 }
 
 // RunObjectCollector marks the deep store as this cluster's, and then deletes and wipes objects until
@@ -59,7 +58,8 @@ func (c *Collector) RunObjectCollector(ctx context.Context) {
 	for failing := false; ; {
 		pause, err := objectPollPeriod, oc.step(ctx)
 		if err != nil {
-			pause = min(objectRetryDelay*time.Duration(1+oc.failedDeletes.Swap(0)/maxDeletes), maxObjectRetryDelay)
+			pause = min(objectRetryDelay*time.Duration(1+oc.failedDeletes/maxDeletes), maxObjectRetryDelay)
+			oc.failedDeletes = 0
 			if !failing && ctx.Err() == nil {
 				c.Log.Warn("could not delete unneeded objects from the deep store; retrying", "err", err)
 			}
@@ -194,14 +194,15 @@ func (c *Collector) readOldest(ctx context.Context, cluster string, start time.T
 // deleteFiles deletes released files, and then removes their records from the state.
 func (oc *objectCollector) deleteFiles(ctx context.Context, files []*pb.ReleasedFile) (failed error) {
 	for part := range slices.Chunk(files, maxSegmentsPerCommand) {
-		deleted, err := deleteEach(ctx, part, func(ctx context.Context, file *pb.ReleasedFile) error {
+		deleted, failures, err := deleteEach(ctx, part, func(ctx context.Context, file *pb.ReleasedFile) error {
 			key, err := oc.DeepStore.Key(file.Uri)
 			if err != nil {
 				oc.Log.Warn("skipped deleting a file because it is outside this cluster's deep store", "uri", file.Uri, "err", err)
 				return nil
 			}
-			return oc.deleteObject(ctx, key)
+			return oc.DeepStore.Delete(ctx, key)
 		})
+		oc.failedDeletes += failures
 		if failed = cmp.Or(failed, err); len(deleted) == 0 {
 			break
 		}
@@ -223,16 +224,8 @@ func (oc *objectCollector) deleteBlockObjects(ctx context.Context, oldest *state
 	objects = slices.DeleteFunc(objects, func(o objstore.Info) bool {
 		return committed[o.Key] != nil || oldest.IsLeased(o.Key) || current[o.Key] != nil
 	})
-	_, err = deleteEach(ctx, objects, func(ctx context.Context, o objstore.Info) error { return oc.deleteObject(ctx, o.Key) })
-	return err
-}
-
-// deleteObject deletes an object, and counts a failure.
-func (oc *objectCollector) deleteObject(ctx context.Context, key string) error {
-	err := oc.DeepStore.Delete(ctx, key)
-	if err != nil {
-		oc.failedDeletes.Add(1)
-	}
+	_, failures, err := deleteEach(ctx, objects, func(ctx context.Context, o objstore.Info) error { return oc.DeepStore.Delete(ctx, o.Key) })
+	oc.failedDeletes += failures
 	return err
 }
 
@@ -310,11 +303,10 @@ func (oc *objectCollector) awaitArchived(ctx context.Context, st *state.State) e
 	return nil
 }
 
-// deleteEach calls remove for each item. It returns the items for which remove succeeded, and the first error. An object
-// that cannot be deleted must not hold back the others, so it gives up only after maxFailedDeletes errors.
-func deleteEach[T any](ctx context.Context, items []T, remove func(context.Context, T) error) (deleted []T, failed error) {
+// deleteEach calls remove for each item. It returns the items for which remove succeeded, the number of errors and the first one.
+// An object that cannot be deleted must not hold back the others, so it gives up only after maxFailedDeletes errors.
+func deleteEach[T any](ctx context.Context, items []T, remove func(context.Context, T) error) (deleted []T, failures int, failed error) {
 	var mu sync.Mutex
-	failures := 0
 	err := forEach(ctx, items, maxDeletes, func(ctx context.Context, item T) error {
 		err := remove(ctx, item)
 		mu.Lock()
@@ -326,7 +318,7 @@ func deleteEach[T any](ctx context.Context, items []T, remove func(context.Conte
 		}
 		return nil
 	})
-	return deleted, cmp.Or(failed, err)
+	return deleted, failures, cmp.Or(failed, err)
 }
 
 // forEach calls f for each item, limit at a time, and returns the first error.

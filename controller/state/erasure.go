@@ -34,10 +34,10 @@ func (t *tx) abortUnfilteredLoads(purge *pb.Job) error {
 	return nil
 }
 
-// purgedTables returns the tables, including dropped ones, on which a purge has ever begun. The job history
-// cannot tell, because it is trimmed.
-func (s *State) purgedTables() []*pb.Table {
-	return slices.DeleteFunc(slices.Collect(s.KeptTables()), func(tab *pb.Table) bool { return s.window.Table(tab.Id).GetErasedMicros() == 0 })
+// unwipedTables returns the tables, including dropped ones, with a purge that no successful wipe has followed.
+// The job history cannot tell, because it is trimmed.
+func (s *State) unwipedTables() []*pb.Table {
+	return slices.DeleteFunc(slices.Collect(s.KeptTables()), func(tab *pb.Table) bool { return s.window.Table(tab.Id).GetUnwipedIndex() == 0 })
 }
 
 // fenceBlocks advances Partition.WipedIndex of a table if a purge has been in progress since its last wipe. The

@@ -49,7 +49,13 @@ func TestWipeFollowsForgottenPurge(t *testing.T) {
 		finish(fmt.Sprint("kind", i), 0)
 	}
 	m.must(together(deleteTable("clone"), deleteTable("other")))
-	m.beginJob(clusterstate.JobWipe, 0)
+	finish(clusterstate.JobWipe, 0)
 	m.expectDropped("other")
 	m.rejected(api.ErrConflict, "were erased after", m.uploadedWrite(tab, old))
+
+	// A purge that has been wiped does not cost later clones their UNDROP.
+	m.must(adoption("later", m.manifestOf(source)))
+	m.must(deleteTable("later"))
+	finish(clusterstate.JobWipe, 0)
+	m.expectDropped("other later")
 }

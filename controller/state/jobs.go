@@ -39,7 +39,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 		for tab := range t.Tables() {
 			t.dropRejected(tab.Id)
 		}
-		for _, tab := range t.purgedTables() {
+		for _, tab := range t.unwipedTables() {
 			t.fenceBlocks(tab.Id)
 			t.purgeDroppedCopies(tab) // a clone that still had the rows may have been dropped since the purge
 		}

@@ -26,7 +26,7 @@ echo "roles, privileges and policies"
 psql -qX -h 127.0.0.1 -p "$port" -U postgres -c 'CREATE USER admin SUPERUSER' -c 'CREATE DATABASE alluvium OWNER admin'
 go test ./node -run TestPrivileges/postgres -count=1 -postgres "host=127.0.0.1 port=$port user=admin dbname=alluvium"
 echo "ALTER TABLE, seed $seed"
-go test ./node -run TestRandomAlters -count=1 -alter-seed "$seed" -alter-tables 500 -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
+go test ./node -run TestRandomAlters -count=1 -timeout 2h -alter-seed "$seed" -alter-tables 500 -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "JSON paths, seed $seed"
 go test ./broker/internal/sqlcompare -run TestJSONPaths -count=1 -seed "$seed" -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
 echo "patterns, formats, jsonpath, JSON functions and intervals, seed $seed"

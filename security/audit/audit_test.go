@@ -235,3 +235,25 @@ func linesOf(t *testing.T, entries []byte) (lines [][]byte) {
 	}
 	return lines
 }
+
+// The entry that reports dropped entries needs room in the queue too.
+func TestDroppedEntriesAreCountedAlthoughTheQueueStaysFull(t *testing.T) {
+	recording(t, func(t *testing.T, r *Recorder, c *controllers) {
+		c.set(true)
+		r.Add(Entry{}) // the first batch frees less room than the report needs
+		time.Sleep(time.Second)
+		const large, small = maxQueued / MaxText, 1000
+		long := strings.Repeat("x", MaxText)
+		for range large {
+			r.Add(Entry{User: "ann", Statement: long})
+		}
+		for range small {
+			r.Add(Entry{User: "ann"})
+		}
+		c.set(false)
+		time.Sleep(time.Minute)
+		if dropped := large + small - c.count(`"ann"`); c.count(fmt.Sprintf(`"count":%d}`, dropped)) != 1 {
+			t.Errorf("%d entries were dropped, but the audit log ends with %s", dropped, c.text[len(c.text)-300:])
+		}
+	})
+}

@@ -255,19 +255,30 @@ func (r *Recorder) flush(ctx context.Context) {
 		r.queue[0] = nil
 		r.queue, r.queued, r.lastErr, r.since = r.queue[1:], r.queued-len(b.text), nil, time.Time{}
 		dropped := r.dropped
-		r.dropped = 0
 		r.mu.Unlock()
 		close(b.durable)
 		if dropped > 0 {
-			r.Add(Entry{
-				Kind:    AuditLog,
-				Action:  "dropped",
-				Outcome: Failed,
-				Count:   dropped,
-				Detail:  "the queue was full while the controllers were not accepting entries",
-			})
+			r.reportDropped(dropped)
 		}
 	}
+}
+
+// reportDropped queues an entry that reports n dropped entries. If the queue is still full, they stay
+// counted until the next batch has been sent.
+func (r *Recorder) reportDropped(n int64) {
+	b := r.enqueue(&Entry{
+		Kind:    AuditLog,
+		Action:  "dropped",
+		Outcome: Failed,
+		Count:   n,
+		Detail:  "the queue was full while the controllers were not accepting entries",
+	})
+	if b == nil {
+		n = 1 // enqueue has counted the report itself
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.dropped -= n
 }
 
 // send retries until b is durable. It returns false if ctx ends first.

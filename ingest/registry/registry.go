@@ -22,6 +22,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -54,6 +55,9 @@ type Client struct {
 	http   *http.Client
 	now    func() time.Time
 	glue   *glueAPI // nil for a Confluent-compatible registry
+	// firstURL is the index of the URL that a request tries first. It moves on when that URL fails, because
+	// the timeouts of a schema's requests could otherwise add up to the deadline of every attempt.
+	firstURL atomic.Int32
 
 	mu sync.Mutex
 	// The negative cache is separate so that a flood of bogus IDs cannot evict real schemas.
@@ -340,12 +344,17 @@ func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc docume
 // get tries each URL until one returns a schema. It reports "not found" only if all URLs do.
 func (c *Client) get(ctx context.Context, path string) (doc document, err error) {
 	var outage error
-	for _, base := range c.urls {
+	first := int(c.firstURL.Load())
+	for i := range c.urls {
+		at := (first + i) % len(c.urls)
+		base := c.urls[at]
 		if doc, err = c.request(ctx, base, path); err == nil {
 			return doc, nil
 		}
 		if err = fmt.Errorf("%s: %w", base.Host, err); doc.Code != codeNoSchema {
-			outage = err
+			if outage = err; ctx.Err() == nil {
+				c.firstURL.CompareAndSwap(int32(at), int32((at+1)%len(c.urls)))
+			}
 		}
 	}
 	if outage != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -148,4 +149,33 @@ func TestManyUnknownSchemas(t *testing.T) {
 			}
 		}
 	}
+}
+
+// hangingHost never answers requests to the host "hangs", and passes the others to a handler.
+type hangingHost struct{ http.Handler }
+
+func (h hangingHost) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == "hangs" {
+		<-r.Context().Done()
+	}
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+// A schema with references takes several requests, which must not all wait for the same URL.
+func TestHangingURLDoesNotBlockASchemaWithReferences(t *testing.T) {
+	handler := serve(t, new(atomic.Int32)).Config.Handler
+	synctest.Test(t, func(t *testing.T) {
+		c := client(t, "http://hangs", "http://works")
+		c.http.Transport = hangingHost{handler}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*requestTimeout)
+		defer cancel()
+		if err := c.Resolve(ctx, record(2, time.Now())); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -46,6 +46,7 @@ func newClient(ctx context.Context, a access, carrier http.RoundTripper) (*clien
 		}
 		cfg.Region = awsconf.DefaultRegion
 	}
+	calls.Timeout = callTimeout // a reader's context has no deadline, and others may be waiting for its call
 	c := &client{access: a, calls: calls, pushes: pushClient(calls, a.endpoint), byName: &a.name, meter: meter{since: time.Now()}}
 	if arn.IsARN(a.name) {
 		c.byName, c.byARN = nil, &a.name

@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -426,5 +427,34 @@ func TestLastResponseIsRequestTime(t *testing.T) {
 		}
 		fx.fake.SetDelay(0)
 		fx.expectNoRecords(delay, r)
+	})
+}
+
+// hangsOnce never answers the first request.
+type hangsOnce struct {
+	http.RoundTripper
+	hung atomic.Bool
+}
+
+func (h *hangsOnce) RoundTrip(r *http.Request) (*http.Response, error) {
+	if h.hung.Swap(true) {
+		return h.RoundTripper.RoundTrip(r)
+	}
+	<-r.Context().Done()
+	return nil, r.Context().Err()
+}
+
+// All readers and listings of a stream wait for a running DescribeStreamSummary call.
+func TestHangingSummaryIsRetried(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		ctx, cancel := context.WithTimeout(fx.ctx, time.Hour)
+		defer cancel()
+		fx.ctx = ctx
+		fx.putOne("x")
+		stream, err := fx.src.stream.describe(ctx)
+		fx.must(err)
+		fx.src.stream.calls.Transport = &hangsOnce{RoundTripper: fx.fake}
+		values, _ := fx.read(fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon, Stream: stream.identity}), 1)
+		expect(t, "values", values, "[x]")
 	})
 }

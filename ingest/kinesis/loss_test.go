@@ -154,3 +154,20 @@ func TestClosedShardTrimmedWhole(t *testing.T) {
 		t.Errorf("fetch after the gap: %v", err)
 	}
 }
+
+// Another server may be the first to notice that a stream was recreated.
+func TestPositionNewerThanTheCachedSummary(t *testing.T) {
+	inBubble(t, 1, func(fx *fixture) {
+		_, err := fx.src.Partitions(fx.ctx)
+		fx.must(err)
+		time.Sleep(time.Minute)
+		_, err = fx.client.DeleteStream(fx.ctx, &kinesis.DeleteStreamInput{StreamName: &fx.stream})
+		fx.must(err)
+		fx.create(1)
+		fx.putOne("x")
+		recreated, err := fx.src.stream.describe(fx.ctx)
+		fx.must(err)
+		values, _ := fx.read(fx.from(fx.src, 0, ingest.Position{Offset: trimHorizon, Stream: recreated.identity}), 1)
+		expect(t, "values", values, "[x]")
+	})
+}

@@ -258,6 +258,10 @@ func (p *poller) checkStreamIdentity(ctx context.Context) error {
 		return nil
 	}
 	now, err := p.shard.stream.summary(ctx, p.suspectAt)
+	if err == nil && now.identity != p.identity {
+		// The cached summary may be older than the position, which can come from another server.
+		now, err = p.shard.stream.summary(ctx, time.Now())
+	}
 	if err != nil || now.identity == "" || now.identity == p.identity {
 		return err
 	}

@@ -139,11 +139,16 @@ func setEnd(b *ingest.RawBatch, at position, late int64) {
 // positionAfter returns the position immediately after r.
 func positionAfter(r *types.Record) (position, error) {
 	at, err := sequencePosition(aws.ToString(r.SequenceNumber))
-	at.sub, at.seen = subAfter, uint32(max(aws.ToTime(r.ApproximateArrivalTimestamp).Unix(), 0))
+	at.sub, at.seen = subAfter, arrivalSeconds(r)
 	if kpl.Is(r.Data) {
 		at.sub = subAfterAll
 	}
 	return at, err
+}
+
+// arrivalSeconds returns the Unix time at which r reached its shard.
+func arrivalSeconds(r *types.Record) uint32 {
+	return uint32(max(aws.ToTime(r.ApproximateArrivalTimestamp).Unix(), 0))
 }
 
 // hashRange is a shard's inclusive range of hash keys.

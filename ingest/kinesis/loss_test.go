@@ -171,3 +171,31 @@ func TestPositionNewerThanTheCachedSummary(t *testing.T) {
 		expect(t, "values", values, "[x]")
 	})
 }
+
+// The check for data loss reads the last consumed record again, which must not be all that the reader ever gets.
+func TestCheckForLossMakesProgress(t *testing.T) {
+	for name, tc := range map[string]struct {
+		limit      int32
+		firstBytes int
+		age        time.Duration
+	}{
+		"the limit is one record":      {limit: 1, firstBytes: 1, age: minRetention - clockSlack/2},
+		"the record ends its response": {limit: maxLimit, firstBytes: 10 << 20, age: time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(fx *fixture) {
+				fx.must(fx.fake.Put(fx.stream, "k", make([]byte, tc.firstBytes)))
+				fx.putOne("x")
+				fx.src.limit = tc.limit
+				oldest, err := (&poller{shard: fx.src.stream.shard(fx.src.shardID(0))}).first(fx.ctx)
+				fx.must(err)
+				time.Sleep(tc.age)
+				ctx, cancel := context.WithTimeout(fx.ctx, 20*time.Second)
+				defer cancel()
+				fx.ctx = ctx
+				values, _ := fx.read(fx.open(0, fx.at(oldest.seq.String()+"+")), 1)
+				expect(t, "values", values, "[x]")
+			})
+		})
+	}
+}

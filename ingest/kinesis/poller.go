@@ -178,7 +178,11 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 			return nil, err
 		}
 	}
-	out, err := p.shard.read(ctx, p.iterator, p.shard.backlogLimit(p.src.limit))
+	limit := p.shard.backlogLimit(p.src.limit)
+	if p.check && p.skip {
+		limit = min(limit+1, maxLimit) // the first record has already been consumed
+	}
+	out, err := p.shard.read(ctx, p.iterator, limit)
 	if err != nil {
 		return nil, p.pollError(err)
 	}
@@ -369,6 +373,8 @@ func (p *poller) verify(records []types.Record, last bool) ([]types.Record, erro
 	}
 	p.check = false
 	if p.skip {
+		// A position of unknown age would otherwise be checked again until a response has a second record.
+		p.at.seen = max(p.at.seen, arrivalSeconds(&records[0]))
 		return records[1:], nil
 	}
 	return records, nil

@@ -147,6 +147,16 @@ func (m *Monitor) Err() error {
 // which no write was slow.
 func (m *Monitor) Stalled() bool { return errors.Is(m.Err(), ErrStalled) }
 
+// Hangs reports whether a write has passed WriteDeadline, so that all further writes fail.
+func (m *Monitor) Hangs() bool {
+	if m == nil {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return isClosed(m.expired)
+}
+
 // Track calls f, which writes and syncs about the given number of bytes, and watches its progress.
 // f has no deadline, so Track is for a library that does its own I/O and cannot abandon a write.
 func (m *Monitor) Track(bytes int64, f func() error) error {

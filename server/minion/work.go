@@ -81,6 +81,9 @@ func (w *Work) run() {
 	var beats sync.WaitGroup
 	safego.Daemon(&beats, func() {
 		for retry.Sleep(ctx, time.Duration(w.Attempt.LeaseMillis)*time.Millisecond/6) {
+			if w.m.cfg.Disk.Hangs() {
+				continue // the executor may be stuck in a read, which has no deadline, so let the lease expire
+			}
 			if res, err := w.report(ctx, pb.SubtaskStatus_SUBTASK_RUNNING, ""); err == nil && res.Lost {
 				cancel()
 			}

@@ -121,10 +121,15 @@ func (c *keyCache) update(st *state.State, clusterKey string, exact bool) {
 			continue
 		}
 		e := clusterstate.Encryption(tab.ConfigJson)
-		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != clusterstate.TableLocked {
+		// A table that does not encrypt can have segments from an earlier config, so each version is scanned once.
+		plain := clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != clusterstate.TableLocked
+		if old := before.Table(id); plain && old != nil && old.Version == tab.Version {
 			continue
 		}
 		t := &tableKeys{Uses: clusterstate.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version, scanned: time.Now()}
+		if plain && len(t.Uses) == 0 {
+			continue
+		}
 		if was != nil && was.version == tab.Version {
 			t.changed = was.changed
 		} else {

@@ -104,3 +104,25 @@ func TestHeartbeatsOfUnregisteredInstancesAreDropped(t *testing.T) {
 		}
 	})
 }
+
+// A new leader has no earlier heartbeat with which to compare that of a dropped instance.
+func TestDroppedInstanceRestartsDuringALeaderChange(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n, _ := startWithForgetAfter(t, 0)
+		register(t, n, serverInstance("s", 1))
+		n.call(t, "POST", "/v1/instances/s/drain", "")
+		if code, body := n.call(t, "DELETE", "/instances/s", ""); code != http.StatusOK {
+			t.Fatal(body)
+		}
+		f := func(process string, number uint64, forgotten bool) {
+			t.Helper()
+			n.liveness.Leases.Reset()
+			res, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "s", Incarnation: process, Number: number})
+			if err != nil || res.UnknownInstance != forgotten {
+				t.Fatalf("the %s process got %v, %v", process, res, err)
+			}
+		}
+		f("dropped", 100, false)
+		f("new", 1, true)
+	})
+}

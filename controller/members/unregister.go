@@ -40,7 +40,11 @@ func (t *Tracker) removeIfReplaced(ctx context.Context, r *pb.HeartbeatRequest) 
 	if !t.Cluster.State().Instance(r.InstanceId).GetRemoved() {
 		return nil
 	}
-	if last := t.Leases.All()[r.InstanceId].Heartbeat; last == nil || last.Incarnation == r.Incarnation {
+	replaced := r.Number == 1 // the only sign for a new leader, which has no earlier heartbeat
+	if last := t.Leases.All()[r.InstanceId].Heartbeat; last != nil {
+		replaced = last.Incarnation != r.Incarnation
+	}
+	if !replaced {
 		return nil
 	}
 	return t.removeInstance(ctx, r.InstanceId)

@@ -102,3 +102,33 @@ func checkSuggestedStream(t *testing.T, n *testNode, s *fakeStreamChecker, bad *
 	f(`{"table":"x","streamConfigs":{"streamType":"carrier pigeon"}}`, nil, 400, "carrier pigeon")
 	f(`{"table":"x","stream":1}`, nil, 400, "stream")
 }
+
+// hangingStreamChecker is a server that never answers CheckStream.
+type hangingStreamChecker struct{ pb.UnimplementedServerServer }
+
+func (hangingStreamChecker) CheckStream(ctx context.Context, _ *pb.CheckStreamRequest) (*pb.CheckStreamResponse, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestStreamIsCheckedAlthoughAServerHangs(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		for id, s := range map[string]pb.ServerServer{
+			"Server_a_1": hangingStreamChecker{},
+			"Server_b_1": &fakeStreamChecker{answer: &pb.CheckStreamResponse{Error: "answered"}},
+		} {
+			l, g := memnet.Listen(), grpc.NewServer(api.ServerOptions(n.cfg.Secret)...)
+			pb.RegisterServerServer(g, s)
+			go g.Serve(l)
+			t.Cleanup(g.Stop)
+			in := serverInstance(id, 1)
+			in.GrpcAddr = l.Addr().String()
+			register(t, n, in)
+			beat(t, n, id)
+		}
+		if res, err := n.tables.ProbeStream(t.Context(), nil, 0); res.GetError() != "answered" {
+			t.Errorf("got %v, %v", res, err)
+		}
+	})
+}

@@ -6,12 +6,14 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Config holds the dependencies of Tracker. Options are documented in controller.Config.
@@ -195,21 +197,53 @@ func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse 
 // other servers.
 const StreamTimeout = 10 * time.Second
 
-// TryServers calls ask on each live server until one call succeeds.
-func (t *Tracker) TryServers(ctx context.Context, ask func(pb.ServerClient) error) error {
-	observed := t.Observe(ctx)
-	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
-	for in := range t.Cluster.State().Instances() {
-		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].Alive {
-			continue
+// hedgeDelay is how long TryServers waits for a server before it also asks the next one.
+const hedgeDelay = 2 * time.Second
+
+// TryServers calls ask on one live server after another, and returns the first result without an error. Calls
+// overlap if a server is slow, so that one that hangs does not use up the deadline of ctx.
+func TryServers[T any](ctx context.Context, t *Tracker, ask func(context.Context, pb.ServerClient) (*T, error)) (*T, error) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	type answer struct {
+		res *T
+		err error
+	}
+	addrs := t.liveServerAddrs(ctx)
+	answers := make(chan answer, len(addrs))
+	last := answer{err: api.Errorf(http.StatusServiceUnavailable, "no server is available")}
+	for running := 0; last.err != nil && running+len(addrs) > 0; {
+		var hedge <-chan time.Time
+		if len(addrs) > 0 {
+			addr := addrs[0]
+			addrs, running, hedge = addrs[1:], running+1, time.After(hedgeDelay)
+			var res *T
+			safego.Go(&calls, func() error {
+				conn, err := t.Cluster.Peers.Conn(addr)
+				if err == nil {
+					res, err = ask(ctx, pb.NewServerClient(conn))
+				}
+				return api.FromStatus(err)
+			}, func(err error) { answers <- answer{res, err} })
 		}
-		conn, dialErr := t.Cluster.Peers.Conn(in.GrpcAddr)
-		if dialErr != nil {
-			return dialErr
-		}
-		if err = api.FromStatus(ask(pb.NewServerClient(conn))); err == nil {
-			return nil
+		select {
+		case last = <-answers:
+			running--
+		case <-hedge:
 		}
 	}
-	return err
+	return last.res, last.err
+}
+
+// liveServerAddrs returns the gRPC addresses of the live servers.
+func (t *Tracker) liveServerAddrs(ctx context.Context) (addrs []string) {
+	observed := t.Observe(ctx)
+	for in := range t.Cluster.State().Instances() {
+		if in.Role == pb.Role_ROLE_SERVER && in.GrpcAddr != "" && observed[in.Id].Alive {
+			addrs = append(addrs, in.GrpcAddr)
+		}
+	}
+	return addrs
 }

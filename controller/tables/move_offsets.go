@@ -251,10 +251,8 @@ func planReread(
 func (om *OffsetMover) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, members.StreamTimeout)
 	defer cancel()
-	var res *pb.StreamOffsetsResponse
-	err := om.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
-		res, err = s.StreamOffsets(ctx, r)
-		return err
+	res, err := members.TryServers(ctx, om.Liveness, func(ctx context.Context, s pb.ServerClient) (*pb.StreamOffsetsResponse, error) {
+		return s.StreamOffsets(ctx, r)
 	})
 	if err != nil {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "could not get the stream's offsets from any server: %v", err)

@@ -48,10 +48,7 @@ func SameStream(tab *pb.Table, d *Definition) (bool, error) {
 func (mgr *Manager) ProbeStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, members.StreamTimeout)
 	defer cancel()
-	var res *pb.CheckStreamResponse
-	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
-		res, err = s.CheckStream(ctx, &pb.CheckStreamRequest{ProtocolVersion: api.ProtocolVersion, ConfigJson: config, Sample: sample})
-		return err
+	return members.TryServers(ctx, mgr.Liveness, func(ctx context.Context, s pb.ServerClient) (*pb.CheckStreamResponse, error) {
+		return s.CheckStream(ctx, &pb.CheckStreamRequest{ProtocolVersion: api.ProtocolVersion, ConfigJson: config, Sample: sample})
 	})
-	return res, err
 }

@@ -178,7 +178,11 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 			return nil, err
 		}
 	}
-	out, err := p.shard.read(ctx, p.iterator, p.shard.backlogLimit(p.src.limit))
+	limit := p.shard.backlogLimit(p.src.limit)
+	if p.check && p.skip {
+		limit = min(limit+1, maxLimit) // the first record has already been consumed
+	}
+	out, err := p.shard.read(ctx, p.iterator, limit)
 	if err != nil {
 		return nil, p.pollError(err)
 	}
@@ -258,6 +262,10 @@ func (p *poller) checkStreamIdentity(ctx context.Context) error {
 		return nil
 	}
 	now, err := p.shard.stream.summary(ctx, p.suspectAt)
+	if err == nil && now.identity != p.identity {
+		// The cached summary may be older than the position, which can come from another server.
+		now, err = p.shard.stream.summary(ctx, time.Now())
+	}
 	if err != nil || now.identity == "" || now.identity == p.identity {
 		return err
 	}
@@ -365,6 +373,8 @@ func (p *poller) verify(records []types.Record, last bool) ([]types.Record, erro
 	}
 	p.check = false
 	if p.skip {
+		// A position of unknown age would otherwise be checked again until a response has a second record.
+		p.at.seen = max(p.at.seen, arrivalSeconds(&records[0]))
 		return records[1:], nil
 	}
 	return records, nil

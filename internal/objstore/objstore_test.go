@@ -233,6 +233,18 @@ func faultyS3(t *testing.T, n int32, status int, code string) Store {
 	return s
 }
 
+func TestWriteConflictDoesNotMeanThatTheObjectExists(t *testing.T) {
+	put := func(faults int32) error {
+		return faultyS3(t, faults, http.StatusConflict, "ConditionalRequestConflict").PutIfAbsent(t.Context(), "k", strings.NewReader("abc"), 3)
+	}
+	if err := put(2); err != nil {
+		t.Errorf("two conflicts were not retried: %v", err)
+	}
+	if err := put(attempts); !IsTransient(err) {
+		t.Errorf("got %v, want a transient error", err)
+	}
+}
+
 func TestS3Faults(t *testing.T) {
 	put := func(s Store) error { return s.Put(context.Background(), "k", strings.NewReader("abc"), 3) }
 	if err := put(faultyS3(t, 2, http.StatusServiceUnavailable, "SlowDown")); err != nil {

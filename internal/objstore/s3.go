@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
 
@@ -31,6 +32,10 @@ type s3Store struct {
 // attempts is the SDK's attempt limit. It is low because callers retry and report the outage.
 const attempts = 3
 
+// writeConflict is S3's error code for a conditional write that overlaps another request for the same key. The
+// other request may fail too, so the code does not mean that the object exists.
+const writeConflict = "ConditionalRequestConflict"
+
 // idleConnections is the number of connections that stay open for the next requests.
 const idleConnections = 288
 
@@ -49,6 +54,7 @@ func openS3(ctx context.Context, bucket, prefix string, o Options) (*s3Store, er
 	s.client.Store(s3.NewFromConfig(cfg, func(opt *s3.Options) {
 		// Do not log responses that lack a checksum. The stored files contain their own checksums.
 		opt.DisableLogOutputChecksumValidationSkipped = true
+		opt.Retryer = retry.AddWithErrorCodes(opt.Retryer, writeConflict)
 		if o.S3Endpoint != "" {
 			opt.BaseEndpoint = aws.String(o.S3Endpoint)
 			opt.UsePathStyle = true
@@ -94,7 +100,7 @@ func (s *s3Store) translate(key string, err error) error {
 		return fmt.Errorf("deep store: %s: %w", s.URI(key), err)
 	}
 	switch e.Code {
-	case "PreconditionFailed", "ConditionalRequestConflict":
+	case "PreconditionFailed":
 		return fmt.Errorf("%w: %s", ErrExists, s.URI(key))
 	case "NoSuchKey", "NotFound":
 		return fmt.Errorf("%w: %w", ErrNotFound, err)
@@ -108,10 +114,10 @@ func (s *s3Store) translate(key string, err error) error {
 }
 
 // isPermanent reports whether a retry is pointless: a wrong region, or 4xx other than timeouts,
-// throttling, clock skew and expired tokens.
+// throttling, clock skew, expired tokens and write conflicts.
 func isPermanent(e *awsconf.Error) bool {
 	switch {
-	case e.Kind == awsconf.Throttled, e.Kind == awsconf.ClockSkew, e.Kind == awsconf.Expired, e.Code == "RequestTimeout":
+	case e.Kind == awsconf.Throttled, e.Kind == awsconf.ClockSkew, e.Kind == awsconf.Expired, e.Code == "RequestTimeout", e.Code == writeConflict:
 		return false
 	case e.Kind == awsconf.OtherRegion:
 		return true

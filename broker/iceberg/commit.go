@@ -133,7 +133,7 @@ func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before 
 	if err != nil {
 		return "", false, err
 	}
-	if s.ID == 0 && c.added+c.removed == 0 {
+	if s.ID == 0 && c.added == 0 && !c.overwrites() {
 		return "", false, nil
 	}
 	x.Summary = c.summary(s)
@@ -183,7 +183,11 @@ type counts struct {
 	added, removed, total                int64 // numbers of data files
 	addedRows, removedRows, totalRows    int64
 	addedBytes, removedBytes, totalBytes int64
+	parentUnknown                        bool // the parent's files are all removed, but not counted
 }
+
+// overwrites reports whether the snapshot may lack rows of its parent.
+func (c *counts) overwrites() bool { return c.removed > 0 || c.parentUnknown }
 
 // compare builds the manifest entries of snapshot id by comparing the writer's data files with old,
 // the files of the parent snapshot. It fails if the writer reuses a file that a concurrent commit
@@ -191,6 +195,7 @@ type counts struct {
 // deletes removed files.
 func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c counts, err error) {
 	kept := map[string]bool{}
+	c.parentUnknown = old == nil
 	for _, f := range w.files {
 		c.total, c.totalRows, c.totalBytes = c.total+1, c.totalRows+f.rows, c.totalBytes+f.bytes
 		kept[f.path] = true
@@ -220,7 +225,7 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 
 func (c *counts) summary(s *Snapshot) map[string]string {
 	out := map[string]string{"operation": "overwrite", "engine-name": "alluvium", propertyMark: s.Mark}
-	if c.removed == 0 {
+	if !c.overwrites() {
 		out["operation"] = "append"
 	}
 	for name, n := range map[string]int64{
@@ -275,7 +280,7 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 	return t.store.URI(t.prefix + name), t.put(ctx, name, data)
 }
 
-// files returns a snapshot's live data files by path. The result is empty if another program wrote
+// files returns a snapshot's live data files by path. The result is nil if another program wrote
 // or deleted the manifests.
 func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string]*entry, error) {
 	out := map[string]*entry{}
@@ -300,7 +305,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 		})
 	}
 	if errors.Is(err, errForeign) || isNotFound(err) {
-		return map[string]*entry{}, nil
+		return nil, nil
 	}
 	return out, err
 }

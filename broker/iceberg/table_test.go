@@ -198,6 +198,35 @@ func TestOtherPrograms(t *testing.T) {
 	}
 }
 
+// The files of a compacted snapshot are unknown, so the next export must replace them even if it has no rows.
+func TestExportAfterCompaction(t *testing.T) {
+	for _, rows := range [][]row{nil, {{"b", 3}}} {
+		store := openTempStore(t)
+		if err := commit(store, shapeOfTests(), &Snapshot{}, []row{{"a", 3}}); err != nil {
+			t.Fatal(err)
+		}
+		tab, err := Open(t.Context(), store, "lake/t/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := tab.update(t.Context(), func(m *metadata) (bool, error) {
+			m.add(snapshot{ID: 77, Parent: m.Current, Sequence: 2, List: "file:/elsewhere", Summary: map[string]string{"operation": "replace"}}, true)
+			return true, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second export changes nothing
+			if err := errors.Join(commit(store, shapeOfTests(), &Snapshot{}, rows), tab.load(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			s := tab.meta.snapshot(*tab.meta.Current)
+			if s.ID != 3 || s.Summary["total-records"] != fmt.Sprint(len(rows)) || s.Summary["operation"] != "overwrite" {
+				t.Errorf("after an export of %d rows, the current snapshot is %d: %v", len(rows), s.ID, s.Summary)
+			}
+		}
+	}
+}
+
 // Rows that were removed and later reappear must get a new file, because snapshot expiry deletes
 // removed files. Rows whose file is missing from the store must get a new file too.
 func TestRemovedFilesAreNotReused(t *testing.T) {

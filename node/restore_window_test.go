@@ -82,6 +82,29 @@ func TestRestoreToTime(t *testing.T) {
 	awaitAnswer(t, conn, "SELECT count(*) FROM twin", "20000")
 }
 
+// After a restore to an earlier time, an Iceberg table can be ahead of its source. An export must not succeed while
+// the Iceberg table keeps showing the rows of the abandoned history.
+func TestIcebergExportAfterRestore(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.DeepStore, cfg.Secret, cfg.CopyDir = "file://"+t.TempDir(), testSecret, t.TempDir()
+	destination := " TO 'file://" + cfg.CopyDir + "/rates' (FORMAT iceberg)"
+	n := start(t, cfg)
+	conn := connect(t, n)
+	run(t, conn, "CREATE TABLE rates (k int, KEY (k)) WITH SYSTEM VERSIONING", "PUT INTO rates VALUES (1)", "COPY rates"+destination)
+	early := time.Now()
+	run(t, conn, "PUT INTO rates VALUES (2)", "PUT INTO rates VALUES (3)", "COPY rates"+destination)
+	n.Close()
+
+	conn = connect(t, restoreTo(t, cfg, "", early))
+	awaitAnswer(t, conn, "SELECT count(*) FROM rates", "1")
+	expectAnswer(t, conn, "COPY rates"+destination, "ERROR 55000")
+	run(t, conn, "DELETE FROM rates")
+	expectAnswer(t, conn, "COPY rates"+destination, "ERROR 55000")
+	expectAnswer(t, conn, "COPY rates FOR SYSTEM_TIME AS OF VERSION 1"+destination, "COPY 1")
+}
+
 // objectsWithMarker returns the keys of the objects in the deep store that contain marker once they
 // are decrypted and decompressed.
 func objectsWithMarker(t *testing.T, cfg Config) (keys []string) {

@@ -189,5 +189,6 @@ func (t *Table) probeLatestVersion(ctx context.Context, n int) (int, error) {
 	}
 }
 
-// HasSnapshot reports whether the table has a current snapshot.
-func (t *Table) HasSnapshot() bool { return t.meta.Current != nil }
+// LatestSnapshot returns the ID of the snapshot whose rows the table shows, or 0. It fails if another program has
+// changed the rows.
+func (t *Table) LatestSnapshot() (int64, error) { return t.meta.latest() }

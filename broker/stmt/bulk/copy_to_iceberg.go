@@ -184,9 +184,15 @@ func (ci *copyToIceberg) snapshot(env *stmt.Env, ex *stmt.Execution, t *iceberg.
 		if state, then, err = ci.commit(env, ex); err != nil {
 			return 0, err
 		}
-		if state.ID == 0 && t.HasSnapshot() { // an empty snapshot would hide the commits that were exported before
-			return 0, sqlerr.New(sqlerr.ObjectNotInState, "nothing to copy: table %q has no commit in this transaction's view, but the Iceberg table has snapshots",
-				catalog.BaseName(ci.table.Name)).WithHint("Retry in a new transaction, or use a different location.")
+		latest, err := t.LatestSnapshot()
+		if err != nil {
+			return 0, err
+		}
+		// Without AS OF, success means that readers of the Iceberg table see the exported rows.
+		if ci.asOf.Node == nil && state.ID < latest {
+			return 0, sqlerr.New(sqlerr.ObjectNotInState, "the Iceberg table has snapshot %d, which is later than any commit of table %q in this transaction's view",
+				latest, catalog.BaseName(ci.table.Name)).
+				WithHint("Retry in a new transaction. If the cluster has been restored to an earlier time, or the snapshot is from another table, use a different location.")
 		}
 	}
 	shape, err := ci.shape(then)

@@ -1,10 +1,12 @@
 package archive
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,6 +80,39 @@ func TestOldJournalsArePruned(t *testing.T) {
 		t.Errorf("the archive has %d objects", n)
 	}
 	h.checkRestores(t, store)
+}
+
+// Prune runs every few seconds, between two writes. It must not repeat its deletions each time one of them has failed.
+func TestPruneRetriesAfterNextFullListing(t *testing.T) {
+	p := newPastStates(t)
+	start, stuck := p.timeOf(15), p.w.objects.oldestFirst()[0].key()
+	var deletions atomic.Int32
+	p.w.store = objstore.WithHooks(p.store, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, key string) error {
+		if op == objstore.OpDelete {
+			deletions.Add(1)
+			if key == stuck {
+				return errors.New("access denied")
+			}
+		}
+		return nil
+	}})
+	if err := p.w.Prune(t.Context(), start); err == nil {
+		t.Fatal("the failure is not reported")
+	}
+	deletions.Store(0)
+	if err := p.w.Prune(t.Context(), start); deletions.Load() > 0 {
+		t.Errorf("the next round makes %d deletions: %v", deletions.Load(), err)
+	}
+
+	stuck, p.w.listed, p.w.scrubbed = "", time.Time{}, time.Time{}
+	p.grow(t, p.w, 1)
+	if err := p.w.Prune(t.Context(), start); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := list(t.Context(), p.store, "c1"); err != nil || left.oldestFirst()[0].Index != 13 {
+		t.Errorf("left are %v: %v", left, err)
+	}
+	p.checkRestores(t, p.store)
 }
 
 func TestReadAt(t *testing.T) {

@@ -263,7 +263,8 @@ func (w *Writer) upload(ctx context.Context, o *object, write func(io.Writer) er
 }
 
 // Prune deletes objects that a restore needs neither for the states since start nor as a fallback
-// for the newest snapshot. It makes no request if there are none.
+// for the newest snapshot. It makes no request if there are none. After a failure, the remaining objects
+// wait for the next full listing, so that a store that refuses deletions does not delay every write.
 func (w *Writer) Prune(ctx context.Context, start time.Time) error {
 	base := w.objects.newestSnapshot(func(o *object) bool { return o.exact() && !o.Time.After(start) })
 	if base == nil || len(w.chain) == 0 || w.foreign != nil {
@@ -275,15 +276,10 @@ func (w *Writer) Prune(ctx context.Context, start time.Time) error {
 		// Keep every snapshot at the oldest index, because any of them may be the parent of a journal.
 		if len(unneeded) < maxPruned && (o.Index < oldest || o.Index == oldest && !o.snapshot) {
 			unneeded = append(unneeded, o)
+			delete(w.objects, o.hash)
 		}
 	}
-	if err := w.delete(ctx, unneeded); err != nil {
-		return err
-	}
-	for _, o := range unneeded {
-		delete(w.objects, o.hash)
-	}
-	return nil
+	return w.delete(ctx, unneeded)
 }
 
 // delete deletes objects from the store. It is safe for concurrent use.

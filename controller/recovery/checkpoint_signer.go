@@ -72,7 +72,7 @@ func (s *checkpointSigner) signIfChanged(ctx context.Context, st *state.State) b
 // sign writes a checkpoint for the latest commit in st.
 func (s *checkpointSigner) sign(ctx context.Context, st *state.State) (err error) {
 	if s.last == nil {
-		if s.last, err = s.readLatest(ctx, st.ClusterID); err != nil {
+		if s.last, err = s.readLatest(ctx, st.ClusterID, st.CommitLog().Head()); err != nil {
 			return err
 		}
 	}
@@ -177,12 +177,16 @@ func (s *checkpointSigner) totals(log *state.CommitLog) attestation.Totals {
 
 // readLatest returns the latest checkpoint in the deep store, or an empty one if there is none. It does
 // not check the signature, because the key may have been rotated.
-func (s *checkpointSigner) readLatest(ctx context.Context, cluster string) (*attestation.Checkpoint, error) {
-	keys, err := attestation.ListCheckpoints(ctx, s.arc.DeepStore, cluster, 0)
-	if err != nil {
-		return nil, err
+func (s *checkpointSigner) readLatest(ctx context.Context, cluster string, head uint64) (latest *attestation.Checkpoint, err error) {
+	// A busy cluster writes millions of checkpoints a year, so search backwards from head, the latest commit.
+	var keys []string
+	for from, step := head, uint64(1024); len(keys) == 0 && from > 0; step *= 2 {
+		from -= min(from, step)
+		if keys, err = attestation.ListCheckpoints(ctx, s.arc.DeepStore, cluster, from); err != nil {
+			return nil, err
+		}
 	}
-	latest := &attestation.Checkpoint{}
+	latest = &attestation.Checkpoint{}
 	if len(keys) == 0 {
 		return latest, nil
 	}

@@ -316,6 +316,46 @@ func TestPartitionsCreatedDuringOutage(t *testing.T) {
 	})
 }
 
+// leaderlessStream lists partition 1, but cannot find its offsets while offline is set.
+type leaderlessStream struct {
+	*servertest.Stream
+	offline atomic.Bool
+}
+
+func (s *leaderlessStream) Resolve(ctx context.Context, part uint32, start ingest.Start) (ingest.Offset, error) {
+	if part == 1 && s.offline.Load() {
+		return "", errors.New("the partition has no leader")
+	}
+	return s.Stream.Resolve(ctx, part, start)
+}
+
+// A new partition that cannot be registered must not keep a new session from reading the other partitions.
+func TestFeederStartsDespiteOfflineNewPartition(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const record = `{"id":1,"quotes":[{"field":"f","px":1,"from":"2024-01-01"}]}`
+		c := newController(t, 1)
+		s := &leaderlessStream{Stream: c.stream}
+		c.open = func() ingest.Source { return s }
+		c.start()
+		c.makeRates("fed", "REALTIME", fmt.Sprintf(rateStream, ""))
+		awaitWritten := func(rows uint64) {
+			t.Helper()
+			eventually(t, fmt.Sprintf("%d rows", rows), func() bool { return c.srv.View().State().TableByName("fed").Written() == rows })
+		}
+		s.Add(0, record)
+		awaitWritten(1)
+
+		s.offline.Store(true)
+		s.AddPartition(1)
+		s.Add(1, record)
+		c.restart()
+		s.Add(0, record)
+		awaitWritten(2)
+		s.offline.Store(false)
+		awaitWritten(3)
+	})
+}
+
 // TestOffsetsOfTransactionalIngestion pauses stream ingestion into a temporal table, resumes it at
 // a later offset, and rewinds it.
 func TestOffsetsOfTransactionalIngestion(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 )
 
 // discovered registers the stream's new partitions and passes the listing to the running session, if any.
+// It passes the listing even if the registration fails, because a session reads no partition until it has one.
 func (fd *Feed) discovered(l streams.Listing) error {
 	f := fd.feeder.Load()
 	if f == nil {
@@ -27,8 +28,8 @@ func (fd *Feed) discovered(l streams.Listing) error {
 	}
 	if err == nil {
 		fd.listedMillis.Store(l.Time.UnixMilli())
-	} else if f.ctx.Err() == nil {
-		return err
+	} else if f.ctx.Err() != nil {
+		return nil
 	}
 	parts := make(map[uint32]ingest.Partition, len(l.Partitions))
 	for _, p := range l.Partitions {
@@ -39,7 +40,7 @@ func (fd *Feed) discovered(l streams.Listing) error {
 	case f.listings <- parts:
 	case <-f.ctx.Done():
 	}
-	return nil
+	return err
 }
 
 // partitionEvents returns a counter that increases whenever a stream partition is registered or

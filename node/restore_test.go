@@ -99,6 +99,43 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	}
 }
 
+// A restore reports and omits a segment whose file is missing, even if a foreign key references its table.
+func TestRestoreWithDamagedSegment(t *testing.T) {
+	testutil.Slow(t)
+	for name, damage := range map[string]func(path string) error{
+		"missing": os.Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			deep := t.TempDir()
+			cfg := testConfig(t)
+			cfg.DeepStore, cfg.Secret = "file://"+deep, testSecret
+			n := start(t, cfg)
+			conn := connect(t, n)
+			run(t, conn, "CREATE TABLE customers (id int PRIMARY KEY)", "CREATE TABLE orders (customer int REFERENCES customers)",
+				"INSERT INTO customers VALUES (1), (2)")
+			post(t, n, "/v1/tables/customers/backup", `{"name":"sealed"}`)
+			run(t, conn, "INSERT INTO customers VALUES (3)", "INSERT INTO orders VALUES (3)")
+			n.Close()
+			files, err := filepath.Glob(filepath.Join(deep, "segments/customers/*.seg"))
+			if err != nil || len(files) != 1 {
+				t.Fatalf("segment files: %v, %v", files, err)
+			}
+			if err := damage(files[0]); err != nil {
+				t.Fatal(err)
+			}
+
+			cfg.DataDir = t.TempDir()
+			if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{}); err != nil || res.MissingRows() != 2 {
+				t.Fatalf("got %+v, %v; want 2 missing rows", res, err)
+			}
+			conn = connect(t, start(t, cfg))
+			awaitAnswer(t, conn, "SELECT count(*), (SELECT count(*) FROM orders) FROM customers", "1|1")
+			run(t, conn, "INSERT INTO customers VALUES (1)")
+		})
+	}
+}
+
 func TestWipeDeletesArchivedBlocks(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()

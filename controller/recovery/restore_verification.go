@@ -128,7 +128,7 @@ func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, 
 		cmd := &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: seg.Load, Reason: reason}}}
 		if !seg.Staged {
 			cmd.Body = &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
-				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: clusterstate.Visible(seg) && (tab.Type == "REALTIME" || tab.Temporal),
+				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: clusterstate.Visible(seg),
 			}}
 		}
 		if st, err = applyOffline(st, cmd); err != nil {

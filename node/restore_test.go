@@ -99,11 +99,12 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	}
 }
 
-// A restore reports and omits a segment whose file is missing, even if a foreign key references its table.
+// A restore reports and omits a segment whose file is missing or truncated, even if a foreign key references its table.
 func TestRestoreWithDamagedSegment(t *testing.T) {
 	testutil.Slow(t)
 	for name, damage := range map[string]func(path string) error{
-		"missing": os.Remove,
+		"missing":   os.Remove,
+		"truncated": func(path string) error { return os.Truncate(path, 10) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -126,6 +127,10 @@ func TestRestoreWithDamagedSegment(t *testing.T) {
 			}
 
 			cfg.DataDir = t.TempDir()
+			if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{KeepServers: true, DryRun: true}); name == "truncated" &&
+				(err != nil || res.MissingRows() != 0 || res.Tables[0].ServerOnlyRows != 2) {
+				t.Errorf("with the servers' disks: got %+v, %v; want 2 rows that only the servers have", res, err)
+			}
 			if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{}); err != nil || res.MissingRows() != 2 {
 				t.Fatalf("got %+v, %v; want 2 missing rows", res, err)
 			}

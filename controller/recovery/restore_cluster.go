@@ -237,17 +237,18 @@ func (cfg *RestoreConfig) source(hasLog bool) (Source, error) {
 
 // inspectTables fills in res.Tables, and returns st without the segments whose files are lost.
 func (res *Restored) inspectTables(ctx context.Context, st *state.State, cfg RestoreConfig) (*state.State, error) {
-	stored, err := listKeys(ctx, cfg.DeepStore)
+	stored, err := listSizes(ctx, cfg.DeepStore)
 	if err != nil {
 		return nil, err
 	}
 	for tab := range st.Tables() {
-		t, gone, err := inspectTable(ctx, st, tab, cfg.DeepStore, stored)
+		t, gone, err := inspectTable(ctx, st, tab, cfg, stored)
 		if err != nil {
 			return nil, err
 		}
 		if cfg.KeepServers {
-			t.ServerOnlyRows, t.MissingUnsealedRows = t.MissingUnsealedRows, 0
+			t.ServerOnlyRows += t.MissingUnsealedRows
+			t.MissingUnsealedRows = 0
 		}
 		// A file that the old timeline has deleted is normally gone from the servers too. After a
 		// return to older disks, however, the servers have it and upload it again.
@@ -298,11 +299,11 @@ func hasSealedSecrets(st *state.State) (sealed bool) {
 	return sealed
 }
 
-// listKeys returns all keys in a deep store.
-func listKeys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
-	there := map[string]bool{}
-	return there, deep.List(ctx, "", func(info objstore.Info) error {
-		there[info.Key] = true
+// listSizes returns the listed size in bytes of every object in a deep store, by key.
+func listSizes(ctx context.Context, deep objstore.Store) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	return sizes, deep.List(ctx, "", func(info objstore.Info) error {
+		sizes[info.Key] = info.Bytes
 		return nil
 	})
 }

@@ -25,7 +25,7 @@ type RestoredTable struct {
 	// UnsealedRows counts the rows written with SQL that were not yet in a sealed segment. They are
 	// recovered from inline blocks and block objects.
 	UnsealedRows uint64
-	// MissingSegments are sealed segments whose files are not in the deep store. They are removed from
+	// MissingSegments are sealed segments whose files are missing or have the wrong size. They are removed from
 	// the new cluster. MissingSegmentRows is the number of their rows.
 	MissingSegments    []string
 	MissingSegmentRows uint64
@@ -54,10 +54,10 @@ func (res *Restored) MissingRows() (rows uint64) {
 	return rows
 }
 
-// inspectTable determines which of a table's data the deep store still has. stored is the set of
-// all object keys in the deep store. inspectTable also returns the names of the segments whose
+// inspectTable determines which of a table's data the deep store still has. stored holds the size of
+// each object in the deep store, by key. inspectTable also returns the names of the segments whose
 // files are missing, including segments that are not visible to queries.
-func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (RestoredTable, []string, error) {
+func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, cfg RestoreConfig, stored map[string]int64) (RestoredTable, []string, error) {
 	t := RestoredTable{Name: tab.Name + "_" + tab.Type}
 	for _, v := range tab.GetSecrets() {
 		t.Sealed = t.Sealed || archive.Sealed(v)
@@ -65,9 +65,15 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 	var gone []string
 	var truncated []*pb.Segment
 	for seg := range st.TableSegments(tab.Id) {
-		key, err := deep.Key(seg.Uri)
+		key, err := cfg.DeepStore.Key(seg.Uri)
+		size, exists := stored[key]
+		damaged := exists && seg.Bytes > 0 && !archive.HasSize(objstore.Info{Bytes: size}, int64(seg.Bytes))
 		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, clusterstate.Visible(seg); {
-		case durable && err == nil && !stored[key]:
+		case durable && damaged && cfg.KeepServers: // the old cluster has not deleted the file, so its servers can repair it
+			if visible {
+				t.ServerOnlyRows += seg.Rows
+			}
+		case durable && err == nil && (!exists || damaged):
 			gone = append(gone, seg.Name)
 			if visible {
 				t.MissingSegments = append(t.MissingSegments, seg.Name)
@@ -88,7 +94,7 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 	blocks := slices.DeleteFunc(slices.Collect(st.TableBlocks(tab.Id)), func(b *pb.WriteBlock) bool {
 		return slices.ContainsFunc(truncated, func(seg *pb.Segment) bool { return seg.FirstSeq <= b.FirstSeq && b.FirstSeq < seg.FirstSeq+seg.Rows })
 	})
-	if err := t.verifyBlocks(ctx, deep, blocks); err != nil {
+	if err := t.verifyBlocks(ctx, cfg.DeepStore, blocks); err != nil {
 		return t, nil, fmt.Errorf("could not verify the unsealed rows of table %q: %w", tab.Name, err)
 	}
 	return t, gone, nil

@@ -49,6 +49,14 @@ func (w *Writer) Has(ctx context.Context, s *Snapshot) (rows int64, ok bool, err
 		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "snapshot %d already exists at %s with different partitioning", s.ID, t.meta.Location).
 			WithHint("Omit partition_by, or use a different location. Later snapshots can use different partitioning.")
 	}
+	// Compare only the names. Field IDs and types also depend on the snapshots that have been added since.
+	if slices.ContainsFunc(t.meta.Schemas, func(x tableSchema) bool {
+		return old.Schema != nil && x.ID == *old.Schema &&
+			!slices.EqualFunc(x.Fields, w.layout.Schema.Fields, func(a, b field) bool { return a.Name == b.Name })
+	}) {
+		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "snapshot %d already exists at %s with different columns", s.ID, t.meta.Location).
+			WithHint("Use the same column list, or a different location. Later snapshots can have different columns.")
+	}
 	rows, err = strconv.ParseInt(old.Summary["total-records"], 10, 64)
 	if err != nil {
 		return 0, false, sqlerr.New(sqlerr.DataCorrupted, "could not read the row count of snapshot %d at %s: %w", s.ID, t.meta.Location, err)

@@ -143,6 +143,11 @@ func TestSnapshots(t *testing.T) {
 	if err := commit(store, other, &Snapshot{ID: 2, Mark: "x"}, january); sqlerr.Code(err) != sqlerr.ObjectNotInState {
 		t.Errorf("a snapshot with other partitions: %v", err)
 	}
+	other = shapeOfTests()
+	other.Columns = append(other.Columns, Column{"note", schema.Text, "3"})
+	if err := commit(store, other, &Snapshot{ID: 2, Mark: "x"}, nil); sqlerr.Code(err) != sqlerr.ObjectNotInState {
+		t.Errorf("a snapshot with other columns: %v", err)
+	}
 }
 
 // Exporting an older snapshot with other columns does not change the current schema.

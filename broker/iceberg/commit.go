@@ -49,6 +49,14 @@ func (w *Writer) Has(ctx context.Context, s *Snapshot) (rows int64, ok bool, err
 		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "snapshot %d already exists at %s with different partitioning", s.ID, t.meta.Location).
 			WithHint("Omit partition_by, or use a different location. Later snapshots can use different partitioning.")
 	}
+	// Compare only the names. Field IDs and types also depend on the snapshots that have been added since.
+	if slices.ContainsFunc(t.meta.Schemas, func(x tableSchema) bool {
+		return old.Schema != nil && x.ID == *old.Schema &&
+			!slices.EqualFunc(x.Fields, w.layout.Schema.Fields, func(a, b field) bool { return a.Name == b.Name })
+	}) {
+		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "snapshot %d already exists at %s with different columns", s.ID, t.meta.Location).
+			WithHint("Use the same column list, or a different location. Later snapshots can have different columns.")
+	}
 	rows, err = strconv.ParseInt(old.Summary["total-records"], 10, 64)
 	if err != nil {
 		return 0, false, sqlerr.New(sqlerr.DataCorrupted, "could not read the row count of snapshot %d at %s: %w", s.ID, t.meta.Location, err)
@@ -133,7 +141,7 @@ func (w *Writer) snapshot(ctx context.Context, m *metadata, s *Snapshot, before 
 	if err != nil {
 		return "", false, err
 	}
-	if s.ID == 0 && c.added+c.removed == 0 {
+	if s.ID == 0 && c.added == 0 && !c.overwrites() {
 		return "", false, nil
 	}
 	x.Summary = c.summary(s)
@@ -183,7 +191,11 @@ type counts struct {
 	added, removed, total                int64 // numbers of data files
 	addedRows, removedRows, totalRows    int64
 	addedBytes, removedBytes, totalBytes int64
+	parentUnknown                        bool // the parent's files are all removed, but not counted
 }
+
+// overwrites reports whether the snapshot may lack rows of its parent.
+func (c *counts) overwrites() bool { return c.removed > 0 || c.parentUnknown }
 
 // compare builds the manifest entries of snapshot id by comparing the writer's data files with old,
 // the files of the parent snapshot. It fails if the writer reuses a file that a concurrent commit
@@ -191,6 +203,7 @@ type counts struct {
 // deletes removed files.
 func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c counts, err error) {
 	kept := map[string]bool{}
+	c.parentUnknown = old == nil
 	for _, f := range w.files {
 		c.total, c.totalRows, c.totalBytes = c.total+1, c.totalRows+f.rows, c.totalBytes+f.bytes
 		kept[f.path] = true
@@ -220,7 +233,7 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 
 func (c *counts) summary(s *Snapshot) map[string]string {
 	out := map[string]string{"operation": "overwrite", "engine-name": "alluvium", propertyMark: s.Mark}
-	if c.removed == 0 {
+	if !c.overwrites() {
 		out["operation"] = "append"
 	}
 	for name, n := range map[string]int64{
@@ -275,7 +288,7 @@ func (t *Table) manifests(ctx context.Context, m *metadata, columns *tableSchema
 	return t.store.URI(t.prefix + name), t.put(ctx, name, data)
 }
 
-// files returns a snapshot's live data files by path. The result is empty if another program wrote
+// files returns a snapshot's live data files by path. The result is nil if another program wrote
 // or deleted the manifests.
 func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string]*entry, error) {
 	out := map[string]*entry{}
@@ -300,7 +313,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 		})
 	}
 	if errors.Is(err, errForeign) || isNotFound(err) {
-		return map[string]*entry{}, nil
+		return nil, nil
 	}
 	return out, err
 }

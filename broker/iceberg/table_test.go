@@ -143,6 +143,11 @@ func TestSnapshots(t *testing.T) {
 	if err := commit(store, other, &Snapshot{ID: 2, Mark: "x"}, january); sqlerr.Code(err) != sqlerr.ObjectNotInState {
 		t.Errorf("a snapshot with other partitions: %v", err)
 	}
+	other = shapeOfTests()
+	other.Columns = append(other.Columns, Column{"note", schema.Text, "3"})
+	if err := commit(store, other, &Snapshot{ID: 2, Mark: "x"}, nil); sqlerr.Code(err) != sqlerr.ObjectNotInState {
+		t.Errorf("a snapshot with other columns: %v", err)
+	}
 }
 
 // Exporting an older snapshot with other columns does not change the current schema.
@@ -194,6 +199,35 @@ func TestOtherPrograms(t *testing.T) {
 		err = commit(store, shapeOfTests(), &Snapshot{ID: 2, At: time.UnixMilli(1)}, []row{{"a", 3}, {"b", 3}})
 		if err == nil && want != "" || err != nil && sqlerr.Code(err) != want {
 			t.Errorf("after %s: %v, want %q", operation, err, want)
+		}
+	}
+}
+
+// The files of a compacted snapshot are unknown, so the next export must replace them even if it has no rows.
+func TestExportAfterCompaction(t *testing.T) {
+	for _, rows := range [][]row{nil, {{"b", 3}}} {
+		store := openTempStore(t)
+		if err := commit(store, shapeOfTests(), &Snapshot{}, []row{{"a", 3}}); err != nil {
+			t.Fatal(err)
+		}
+		tab, err := Open(t.Context(), store, "lake/t/")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := tab.update(t.Context(), func(m *metadata) (bool, error) {
+			m.add(snapshot{ID: 77, Parent: m.Current, Sequence: 2, List: "file:/elsewhere", Summary: map[string]string{"operation": "replace"}}, true)
+			return true, nil
+		}); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 { // the second export changes nothing
+			if err := errors.Join(commit(store, shapeOfTests(), &Snapshot{}, rows), tab.load(t.Context())); err != nil {
+				t.Fatal(err)
+			}
+			s := tab.meta.snapshot(*tab.meta.Current)
+			if s.ID != 3 || s.Summary["total-records"] != fmt.Sprint(len(rows)) || s.Summary["operation"] != "overwrite" {
+				t.Errorf("after an export of %d rows, the current snapshot is %d: %v", len(rows), s.ID, s.Summary)
+			}
 		}
 	}
 }

@@ -60,6 +60,8 @@ type suite struct {
 	// Inexact names the competing engines whose results may differ from DuckDB's. Such differences
 	// are reported but do not fail the run.
 	Inexact []string
+	// RoundedQuotients names the queries that round a decimal quotient, which DuckDB computes in floating point.
+	RoundedQuotients []string
 	// Remark optionally returns an extra line for the report.
 	Remark func(*Result) string
 }
@@ -293,7 +295,10 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 		}
 		r.result.Checked++
 		same := answer.SameRounded
-		if name == r.self.name() {
+		switch {
+		case slices.Contains(r.suite.RoundedQuotients, q.Name):
+			same = answer.SameExceptTies
+		case name == r.self.name():
 			same = answer.Same
 		}
 		if err := same(rows, want); err != nil {

@@ -51,7 +51,8 @@ func tpcdsSuite(ctx context.Context, maker string, o *Options) (*suite, error) {
 		// The ClickHouse runner creates no nullable columns, and the TPC-DS data contains NULLs.
 		Unsupported: []string{"ClickHouse"},
 		// Hyper keeps fewer digits in intermediate decimal quotients.
-		Inexact: []string{"Hyper"},
+		Inexact:          []string{"Hyper"},
+		RoundedQuotients: []string{"q78"},
 	}
 	return s, s.addTPCDS(ctx, dir, o.Scale)
 }

@@ -64,10 +64,14 @@ func Same(a, b Rows) error {
 
 // SameRounded is like Same, but decimals may differ by less than one unit in the last place of the
 // less precise value.
-func SameRounded(a, b Rows) error { return Same(roundedLike(a, b), b) }
+func SameRounded(a, b Rows) error { return Same(roundedLike(a, b, nearlyEqual), b) }
 
-// roundedLike returns a copy of a in which values that nearly match b are replaced by b's.
-func roundedLike(a, b Rows) Rows {
+// SameExceptTies is like Same, but a decimal in a may exceed that in b by one unit in the last place. That
+// happens if b's engine rounds a floating-point quotient: 23/40 is slightly below 0.575, and becomes 0.57.
+func SameExceptTies(a, b Rows) error { return Same(roundedLike(a, b, isRoundedUp), b) }
+
+// roundedLike returns a copy of a in which the values that match b's are replaced by those.
+func roundedLike(a, b Rows, match func(a, b string) bool) Rows {
 	if len(a) != len(b) {
 		return a
 	}
@@ -75,7 +79,7 @@ func roundedLike(a, b Rows) Rows {
 	for i, row := range a {
 		out[i] = slices.Clone(row)
 		for k, v := range row {
-			if k < len(b[i]) && v != nil && b[i][k] != nil && nearlyEqual(*v, *b[i][k]) {
+			if k < len(b[i]) && v != nil && b[i][k] != nil && match(*v, *b[i][k]) {
 				out[i][k] = b[i][k]
 			}
 		}
@@ -88,6 +92,13 @@ func nearlyEqual(a, b string) bool {
 	y, err2 := strconv.ParseFloat(b, 64)
 	digits := min(fractionDigits(a), fractionDigits(b))
 	return err1 == nil && err2 == nil && digits > 0 && math.Abs(x-y) < math.Pow10(-digits)
+}
+
+func isRoundedUp(a, b string) bool {
+	x, err1 := strconv.ParseFloat(a, 64)
+	y, err2 := strconv.ParseFloat(b, 64)
+	digits := fractionDigits(a)
+	return err1 == nil && err2 == nil && digits > 0 && math.Abs((x-y)*math.Pow10(digits)-1) < 1e-3
 }
 
 func fractionDigits(s string) int {

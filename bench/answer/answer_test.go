@@ -56,6 +56,14 @@ func TestSameRounded(t *testing.T) {
 	f("b 0.112", "a 0.1120275", false)
 }
 
+func TestSameExceptTies(t *testing.T) {
+	for a, same := range map[string]bool{"0.57": true, "0.58": true, "0.56": false, "0.59": false, "0.575": false, "0.6": false} {
+		if err := SameExceptTies(rows(a), rows("0.57")); (err == nil) != same {
+			t.Errorf("%s: %v", a, err)
+		}
+	}
+}
+
 func TestParseReadsFormat(t *testing.T) {
 	want := map[string]Rows{"q1": rows("1 a],[", "- 2.5"), "q2": {}}
 	doc, err := Format(want)

@@ -21,6 +21,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
 )
 
 const (
@@ -57,6 +58,49 @@ func Next(data []byte, verify bool) (r *Reader, rest []byte, err error) {
 	return &Reader{dir: data[headBytes : headBytes+dir], body: data[headBytes+padded(dir) : size]}, data[size:], nil
 }
 
+// Scanner reads the frames of a file, and holds only one of them in memory.
+type Scanner struct {
+	file     io.ReaderAt
+	at, size int64
+	buf      []uint64 // words, so that the arrays of a frame are aligned
+}
+
+// NewScanner returns a scanner for a file of the given size.
+func NewScanner(file io.ReaderAt, size int64) *Scanner { return &Scanner{file: file, size: size} }
+
+// Next verifies and returns the next frame, whose arrays are valid until the next call. It returns io.EOF after the
+// last frame.
+func (s *Scanner) Next() (*Reader, error) {
+	if s.at == s.size {
+		return nil, io.EOF
+	}
+	data, err := s.read(min(headBytes, s.size-s.at))
+	if err == nil && len(data) == headBytes && string(data[:4]) == magic {
+		if size := binary.LittleEndian.Uint64(data[8:]); size <= uint64(s.size-s.at) {
+			data, err = s.read(int64(size))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.at += int64(len(data))
+	r, _, err := Next(data, true)
+	return r, err
+}
+
+// read returns the n bytes at the current position, or fewer if the file has shrunk.
+func (s *Scanner) read(n int64) ([]byte, error) {
+	if words := int(padded(uint64(n)) / align); words > len(s.buf) {
+		s.buf = make([]uint64, words)
+	}
+	data := encoding.Bytes(s.buf)[:n]
+	got, err := s.file.ReadAt(data, s.at)
+	if err == io.EOF { //nolint:errorlint // io.ReaderAt returns it unwrapped
+		err = nil
+	}
+	return data[:got], err
+}
+
 func padded(n uint64) uint64 { return (n + align - 1) &^ (align - 1) }
 
 func (r *Reader) fail(what string) {
@@ -68,6 +112,9 @@ func (r *Reader) fail(what string) {
 
 // Err returns the first error.
 func (r *Reader) Err() error { return r.err }
+
+// More reports whether the frame has further fields.
+func (r *Reader) More() bool { return len(r.dir) > 0 }
 
 // Uint reads an unsigned integer written by Writer.Uint.
 func (r *Reader) Uint() uint64 {

@@ -3,6 +3,7 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -10,7 +11,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/frame"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -119,19 +119,48 @@ var (
 	errPastEnd      = errors.New("all journal entries are past the segment's end offset")
 )
 
-// restore loads a rows file and its preceding blocks into seg.
+// restore loads a rows file and its preceding blocks into seg. It reads one frame at a time, because every frame
+// repeats the strings that its rows use, so the file can be far larger than the segment.
 func (rec *recovery) restore(seg *mutable.Segment, name string, block int) error {
-	raw, err := vfs.ReadFile(rec.j.fs, rec.j.path(name))
-	if errors.Is(err, segment.ErrCorrupt) && len(raw) > 0 {
-		rec.err = err // frames before the corruption are still usable
-	} else if err != nil {
-		return err
-	}
-	rows, at, err := rec.readRows(encoding.AlignedCopy(raw), block)
+	f, err := rec.j.fs.Open(rec.j.path(name))
 	if err != nil {
 		return err
 	}
-	for len(rec.blocks) < block && !rec.broken {
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	rec.note = ""
+	frames := frame.NewScanner(f, size)
+	rows, at, err := rec.readRows(frames, block, mutable.Position{})
+	if errors.Is(err, errPastEnd) {
+		return err
+	} else if err != nil {
+		return errors.Join(errNoUsableRows, err)
+	}
+	if err := rec.openBlocks(block); err != nil {
+		return err
+	}
+	var stop error // why there are no further rows
+	usable := func(yield func(*mutable.Rows, mutable.Position) bool) {
+		for stop == nil && yield(rows, at) {
+			rows, at, stop = rec.readRows(frames, block, at)
+		}
+	}
+	switch err := segment.Guard(func() error { return seg.Restore(rec.blocks[:block], usable) }); {
+	case err != nil, errors.Is(stop, io.EOF), errors.Is(stop, errPastEnd):
+		return err
+	case errors.Is(stop, vfs.ErrLocked):
+		return stop
+	}
+	rec.err = stop // the frames before the damage are still usable
+	return nil
+}
+
+// openBlocks extends rec.blocks to at least n blocks.
+func (rec *recovery) openBlocks(n int) error {
+	for len(rec.blocks) < n && !rec.broken {
 		b, err := rec.j.openBlock(len(rec.blocks), false)
 		if err != nil {
 			rec.broken = true
@@ -139,46 +168,32 @@ func (rec *recovery) restore(seg *mutable.Segment, name string, block int) error
 		}
 		rec.blocks = append(rec.blocks, b)
 	}
-	if len(rec.blocks) < block {
+	if len(rec.blocks) < n {
 		return segment.Corruptf("cannot recover rows that follow a damaged journal block")
 	}
-	return segment.Guard(func() error { return seg.Restore(rec.blocks[:block], rows, at) })
+	return nil
 }
 
-// readRows decodes frames until one is torn or past rec.end, and returns their rows and the last
-// position.
-func (rec *recovery) readRows(raw []byte, block int) (rows []*mutable.Rows, at mutable.Position, err error) {
-	rec.note = ""
-	for len(raw) > 0 {
-		var r *frame.Reader
-		if r, raw, err = frame.Next(raw, true); err != nil {
-			break
-		}
-		if r.Text() != rec.j.key || r.Uint() != uint64(block) {
-			return nil, at, segment.Corruptf("journaled rows belong to another segment")
-		}
-		next := readPosition(r, at)
-		note := r.Text()
-		if rec.end != "" && next.NextOffset > rec.end {
-			if len(rows) == 0 {
-				return nil, at, errPastEnd
-			}
-			break
-		}
-		b, rerr := mutable.ReadRows(r, rec.j.cfg.Table.Schema)
-		if rerr != nil {
-			err = rerr
-			break
-		}
-		rows, at, rec.note = append(rows, b), next, note
-	}
-	if len(rows) == 0 {
-		return nil, at, errors.Join(errNoUsableRows, err)
-	}
+// readRows decodes the frame that follows position at, and returns its rows and the position after them. It fails with
+// io.EOF after the last frame, and with errPastEnd if the frame is past rec.end.
+func (rec *recovery) readRows(frames *frame.Scanner, block int, at mutable.Position) (*mutable.Rows, mutable.Position, error) {
+	r, err := frames.Next()
 	if err != nil {
-		rec.err = err
+		return nil, at, err
 	}
-	return rows, at, nil
+	if r.Text() != rec.j.key || r.Uint() != uint64(block) {
+		return nil, at, segment.Corruptf("journaled rows belong to another segment")
+	}
+	next, note := readPosition(r, at), r.Text()
+	if rec.end != "" && next.NextOffset > rec.end {
+		return nil, at, errPastEnd
+	}
+	rows, err := mutable.ReadRows(r, rec.j.cfg.Table.Schema)
+	if err != nil {
+		return nil, at, err
+	}
+	rec.note = note
+	return rows, next, nil
 }
 
 // IsFile reports whether name is a valid journal file name. It is used when copying journals

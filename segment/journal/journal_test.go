@@ -137,6 +137,62 @@ func TestBlocksNeedNoMemory(t *testing.T) {
 	}
 }
 
+// Each of these segments holds less than a megabyte, but its rows take 16 MB when they are expanded.
+func TestRecoveryDoesNotExpandRows(t *testing.T) {
+	const rows, width, limit = 64, 256 << 10, 6 << 20
+	f := func(name string, typ schema.Type, checkpoints int, later schema.IndexingConfig) {
+		t.Helper()
+		value := func(i int) string {
+			if typ == schema.Text {
+				i = 0
+			}
+			return fmt.Sprintf(`"%s%d"`, strings.Repeat("x", width), i)
+		}
+		cfg, fs := config(), memory(t)
+		cfg.Table.Schema.Fields = []schema.Field{{ID: 1, Name: "c", Type: typ}}
+		j, s, _, err := Open(fs, testDir, cfg, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range rows {
+			v := column.New(typ, 1)
+			v.AppendString(value(i))
+			if err := errors.Join(s.Append(&column.Batch{N: 1, Cols: []*column.Vector{v}}), s.Commit(mutable.Commit{NextOffset: offset(i + 1)})); err != nil {
+				t.Fatal(err)
+			}
+			if before := testutil.AllocatedBytes(); (i+1)%(rows/checkpoints) == 0 {
+				if checkpoint(t, j, s); checkpoints == 1 && testutil.AllocatedBytes()-before > limit {
+					t.Errorf("%s: the checkpoint allocated %d bytes", name, testutil.AllocatedBytes()-before)
+				}
+			}
+		}
+		j.Close()
+		cfg.Table.Config = &schema.TableConfig{Indexing: later}
+		before := testutil.AllocatedBytes()
+		j, s, res, err := Open(fs, testDir, cfg, "")
+		if allocated := testutil.AllocatedBytes() - before; err != nil || res.Damage != nil || s.Rows() != rows || allocated > limit {
+			t.Errorf("%s: recovery allocated %d bytes; errors: %v, %v", name, allocated, err, res.Damage)
+			return
+		}
+		defer j.Close()
+		col, err := s.Snapshot().Column(1)
+		for i := 0; i < rows && err == nil; i++ {
+			var got column.Vector
+			if err = col.Read(uint32(i), 1, &got); err == nil && string(got.Bytes(0)) != value(i) {
+				t.Fatalf("%s: row %d differs", name, i)
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	f("documents", schema.JSON, 1, schema.IndexingConfig{})
+	f("a string in every frame", schema.Text, rows, schema.IndexingConfig{})
+	f("dictionary removed", schema.Text, 1, schema.IndexingConfig{NoDictionary: []string{"c"}})
+	f("dictionary added", schema.JSON, 1, schema.IndexingConfig{Inverted: []string{"c"}})
+	f("compression removed", schema.JSON, 1, schema.IndexingConfig{Compression: map[string]string{"c": "PASS_THROUGH"}})
+}
+
 // Recovery ignores checkpoints past the committed end offset.
 func TestRestoreUpToAnEnd(t *testing.T) {
 	fs := memory(t)

@@ -181,11 +181,15 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	case v.Kind() != schema.KindBytes || rows == 0:
 		return nil
 	}
-	size := int(v.Offsets[v.N] - v.Offsets[0])
+	return w.checkSize(int(v.Offsets[v.N]-v.Offsets[0]), e.Bytes)
+}
+
+// checkSize verifies that strings fit in the column. size is the length of the distinct ones, and total returns that of all.
+func (w *columnWriter) checkSize(size int, total func() int) error {
 	if d, ok := w.dict.(*bytesDict); ok && !d.fits(size) {
 		return fmt.Errorf("%w: a column's dictionary would exceed %d bytes", ErrFull, uint32(math.MaxUint32))
 	}
-	if r, ok := w.raw.(*bytesWriter); ok && !r.fits(max(size, e.Bytes())) {
+	if r, ok := w.raw.(*bytesWriter); ok && !r.fits(max(size, total())) {
 		return fmt.Errorf("%w: more than %d bytes in one block", ErrFull, uint32(math.MaxUint32))
 	}
 	return nil
@@ -194,6 +198,28 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 // take appends rows, and closes the block when it is full.
 func (w *columnWriter) take(e *column.Encoded, from, n, at int, scratch []uint32) {
 	w.append(e, from, n, at, scratch)
+	if at+n == segment.BlockRows {
+		w.closeBlock(scratch)
+	}
+}
+
+// takeDocuments is like take. It expands the documents only if the column needs them for its dictionary.
+func (w *columnWriter) takeDocuments(d *documents, from, n, at int, scratch []uint32) {
+	if d.nulls.Any() {
+		w.appendNulls(d.nulls, from, n, at)
+	}
+	if raw, ok := w.raw.(*bytesWriter); ok {
+		raw.appendPaged(d.pages, d.first+from, n)
+	} else {
+		v := column.New(w.typ, n)
+		d.pages.read(d.first+from, n, v)
+		for i := range n {
+			if d.nulls.Get(from + i) {
+				v.SetNull(i)
+			}
+		}
+		w.encode(&column.Encoded{N: n, Values: v}, 0, n, at, scratch)
+	}
 	if at+n == segment.BlockRows {
 		w.closeBlock(scratch)
 	}
@@ -217,6 +243,11 @@ func (w *columnWriter) append(e *column.Encoded, from, n, at int, scratch []uint
 		w.raw.append(v, from, n)
 		return
 	}
+	w.encode(e, from, n, at, scratch)
+}
+
+// encode is the part of append that adds the dictionary IDs of the rows.
+func (w *columnWriter) encode(e *column.Encoded, from, n, at int, scratch []uint32) {
 	ids := scratch[:n]
 	if e.IDs == nil {
 		w.dict.encode(e.Values, from, ids)

@@ -196,22 +196,28 @@ func (s *Segment) Append(rows *column.Batch) error {
 // AppendRuns is like Append but accepts dictionary-encoded columns, whose distinct values are
 // looked up only once. The resulting segment is the same.
 func (s *Segment) AppendRuns(rows int, cols []column.Encoded) error {
+	return s.AppendRows(Rows{N: rows, Cols: cols})
+}
+
+// AppendRows is like Append, for rows of another segment with the same schema.
+func (s *Segment) AppendRows(b Rows) error {
 	if s.sealed.Load() {
 		return ErrSealed
 	}
-	if err := s.check(rows, cols); err != nil {
+	if err := s.check(&b); err != nil {
 		return err
 	}
+	rows := b.N
 	s.growScratch(rows)
 	for from := 0; from < rows; {
 		at := int(s.rows % segment.BlockRows)
 		n := min(rows-from, segment.BlockRows-at)
 		if n < parallelAppendRows {
 			for i, w := range s.cols {
-				w.take(&cols[i], from, n, at, s.scratch)
+				b.take(w, i, from, n, at, s.scratch)
 			}
 		} else {
-			s.appendParallel(cols, from, n, at)
+			s.appendParallel(b, from, n, at)
 		}
 		s.rows += uint32(n)
 		from += n
@@ -228,15 +234,15 @@ const parallelAppendRows = 32 << 10
 var scratches = sync.Pool{New: func() any { return new([segment.BlockRows]uint32) }}
 
 // appendParallel runs columnWriter.take for all columns on up to GOMAXPROCS goroutines.
-func (s *Segment) appendParallel(cols []column.Encoded, from, n, at int) {
+func (s *Segment) appendParallel(b Rows, from, n, at int) {
 	var next atomic.Int64
 	work := func(scratch []uint32) {
-		for i := int(next.Add(1)) - 1; i < len(cols); i = int(next.Add(1)) - 1 {
-			s.cols[i].take(&cols[i], from, n, at, scratch)
+		for i := int(next.Add(1)) - 1; i < len(s.cols); i = int(next.Add(1)) - 1 {
+			b.take(s.cols[i], i, from, n, at, scratch)
 		}
 	}
 	var g safego.Group
-	for range min(runtime.GOMAXPROCS(0), len(cols)) - 1 {
+	for range min(runtime.GOMAXPROCS(0), len(s.cols)) - 1 {
 		g.Start(func() error {
 			own := scratches.Get().(*[segment.BlockRows]uint32)
 			defer scratches.Put(own)
@@ -264,7 +270,8 @@ func (s *Segment) growScratch(n int) {
 }
 
 // check validates a batch up front so that appending is atomic.
-func (s *Segment) check(rows int, cols []column.Encoded) error {
+func (s *Segment) check(b *Rows) error {
+	rows, cols := b.N, b.Cols
 	if len(cols) != len(s.cols) {
 		return fmt.Errorf("%w: %d columns instead of %d", ErrBatch, len(cols), len(s.cols))
 	}
@@ -272,7 +279,13 @@ func (s *Segment) check(rows int, cols []column.Encoded) error {
 		return fmt.Errorf("%w: more than %d rows", ErrFull, maxRows)
 	}
 	for i, w := range s.cols {
-		if err := w.check(&cols[i], rows); err != nil {
+		var err error
+		if d := b.documentsOf(i); d != nil {
+			err = w.checkSize(d.size(), d.size)
+		} else {
+			err = w.check(&cols[i], rows)
+		}
+		if err != nil {
 			return fmt.Errorf("column %q: %w", w.name, err)
 		}
 	}

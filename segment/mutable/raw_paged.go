@@ -136,31 +136,47 @@ func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	return p, r.Err()
 }
 
-// putDocuments adds a vector to a frame like putVector does, for a column that is stored in
-// compressed pages.
-func putDocuments(w *frame.Writer, v *column.Vector) {
-	if len(v.Data) < pageBytes {
-		putVector(w, v)
-		return
-	}
-	pages := newBytesWriter(true)
-	pages.append(v, 0, v.N)
-	pages.last = pages.last[:pages.size()%pageBytes]
-	pages.putPages(w)
-	w.Array(encoding.Bytes([]uint64(v.Nulls)))
+// documents are n consecutive strings in compressed pages, starting with row first of those pages.
+type documents struct {
+	pages    *pagedValues
+	first, n int
+	nulls    column.Bitmap // bit 0 is row first
 }
 
-// readDocuments decodes the compressed pages written by putDocuments into v. The caller has already
-// read v as an empty vector, which is the marker that pages follow.
-func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
+// documents returns the rows [from, from+n) of a raw block without copying them. It returns nil if they take less
+// than a page, or if the block has no pages.
+func (p *part) documents(from, n int) *documents {
+	pages, ok := p.vals.(*pagedValues)
+	d := &documents{pages: pages, first: from, n: n}
+	if !ok || d.size() < pageBytes {
+		return nil
+	}
+	nulls := column.Vector{N: n}
+	p.setNulls(from, n, &nulls, 0)
+	padNulls(&nulls)
+	d.nulls = nulls.Nulls
+	return d
+}
+
+// size returns the uncompressed length of all strings.
+func (d *documents) size() int { return int(d.pages.offsets[d.first+d.n] - d.pages.offsets[d.first]) }
+
+// put adds the documents to a frame. They get pages of their own, because they can start within a page.
+func (d *documents) put(w *frame.Writer) {
+	pages := newBytesWriter(true)
+	pages.appendPaged(d.pages, d.first, d.n)
+	pages.last = pages.last[:pages.size()%pageBytes]
+	pages.putPages(w)
+	w.Array(encoding.Bytes([]uint64(d.nulls)))
+}
+
+// readDocuments reads what documents.put wrote. The caller has already read the empty vector that marks pages.
+func readDocuments(r *frame.Reader, rows int) (*documents, error) {
 	pages, err := readPages(r, rows, false)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	*v = *column.New(v.Type, rows)
-	pages.read(0, rows, v)
-	v.Nulls = encoding.View[uint64](r.Array())
-	return r.Err()
+	return &documents{pages: pages, n: rows, nulls: encoding.View[uint64](r.Array())}, r.Err()
 }
 
 // bytesWriter buffers the open block of raw strings. The last page's length is its capacity, and
@@ -170,6 +186,7 @@ type bytesWriter struct {
 	compresses bool
 	fullBytes  int64
 	reader     *pagedValues
+	shared     bool // a reader may have seen the last page
 }
 
 func newBytesWriter(compresses bool) *bytesWriter {
@@ -185,21 +202,44 @@ func (w *bytesWriter) size() int { return int(w.offsets[len(w.offsets)-1]) }
 func (w *bytesWriter) fits(n int) bool { return uint64(w.size())+uint64(n) <= math.MaxUint32 }
 
 func (w *bytesWriter) append(v *column.Vector, from, n int) {
-	if cap(w.offsets)-len(w.offsets) < n {
+	w.write(w.extend(v.Offsets[from:from+n+1]), v.Data[v.Offsets[from]:v.Offsets[from+n]])
+}
+
+// appendPaged appends the rows [from, from+n) of p. It decompresses one page at a time.
+func (w *bytesWriter) appendPaged(p *pagedValues, from, n int) {
+	b := newPageBuffer()
+	defer pageBuffers.Put(b)
+	at := w.extend(p.offsets[from : from+n+1])
+	for next, end := p.offsets[from], p.offsets[from+n]; next < end; {
+		start := next % pageBytes
+		length := min(end-next, pageBytes-start)
+		at, next = w.write(at, p.page(next/pageBytes, b)[start:start+length]), next+length
+	}
+}
+
+// extend adds the rows that offsets delimit, and returns the position in the last page at which their data begins.
+func (w *bytesWriter) extend(offsets []uint32) (at int) {
+	if n := len(offsets) - 1; cap(w.offsets)-len(w.offsets) < n {
 		w.offsets, w.reader = grow(w.offsets, n, segment.BlockRows+1), nil
 	}
-	first, at := v.Offsets[from], w.size()%pageBytes
-	shift := uint32(w.size()) - first
-	for _, end := range v.Offsets[from+1 : from+n+1] {
+	at = w.size() % pageBytes
+	shift := uint32(w.size()) - offsets[0]
+	for _, end := range offsets[1:] {
 		w.offsets = append(w.offsets, end+shift)
 	}
-	for data := v.Data[first:v.Offsets[from+n]]; len(data) > 0; {
+	return at
+}
+
+// write copies data to position at of the last page and beyond, and returns the position after it.
+func (w *bytesWriter) write(at int, data []byte) int {
+	for len(data) > 0 {
 		w.reserve(min(at+len(data), pageBytes))
 		done := copy(w.last[at:], data)
 		if data, at = data[done:], (at+done)%pageBytes; at == 0 {
 			w.closePage()
 		}
 	}
+	return at
 }
 
 // reserve grows the last page to at least size bytes. Only the first page grows gradually, to keep
@@ -216,23 +256,26 @@ func (w *bytesWriter) reserve(size int) {
 }
 
 // closePage moves the last page to full, compressed if that halves its size. Existing readers keep
-// the uncompressed page.
+// the uncompressed page. If there are none, the next page reuses its memory.
 func (w *bytesWriter) closePage() {
-	page := w.last
+	page, next := w.last, []byte(nil)
 	if w.compresses {
 		b := newPageBuffer()
 		defer pageBuffers.Put(b)
 		if n, err := lz4.CompressBlock(page, b.bytes[:pageBytes/2], nil); n > 0 && err == nil {
-			page = slices.Clone(b.bytes[:n])
+			if page = slices.Clone(b.bytes[:n]); !w.shared {
+				next = w.last
+			}
 		}
 	}
-	w.full, w.last, w.reader = append(w.full, page), nil, nil
+	w.full, w.last, w.reader, w.shared = append(w.full, page), next, nil, false
 	w.fullBytes += int64(cap(page))
 }
 
 func (w *bytesWriter) values() values {
 	if w.reader == nil {
 		w.reader = &pagedValues{offsets: w.offsets[:cap(w.offsets)], full: w.full, last: w.last}
+		w.shared = true
 	}
 	return w.reader
 }

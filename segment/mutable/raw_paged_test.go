@@ -119,9 +119,24 @@ func TestPagesCompressDocuments(t *testing.T) {
 	if err := s.Snapshot().PutRows(&w, 0, new(Rows)); err != nil || w.Size() >= size/2 {
 		t.Errorf("a frame of %d bytes: %v", w.Size(), err)
 	}
-	got := openRows(t, s, s.Snapshot())[0].Cols[0].Values
-	if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
-		t.Error("rows did not round-trip through the frame")
+	// The second config needs the documents in a dictionary, which happens if rows are carried over to a new segment.
+	inverted := *table
+	inverted.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{Inverted: []string{"doc"}}}
+	for _, target := range []*schema.Table{table, &inverted} {
+		next, err := New(Config{Table: target})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for rows := range openRows(t, s, s.Snapshot()) {
+			err = next.AppendRows(*rows)
+		}
+		var got column.Vector
+		if err := cmp.Or(err, next.Commit(Commit{}), next.Snapshot().st.column(0).Read(0, docs.N, &got)); err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
+			t.Error("rows did not round-trip through the frame")
+		}
 	}
 }
 

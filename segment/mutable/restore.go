@@ -1,6 +1,7 @@
 package mutable
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -25,9 +26,10 @@ func (v *View) Position() Position {
 }
 
 // Restore initializes a new segment from the saved state of another segment: its closed blocks, the
-// rows of its open block, and its stream position. The restored segment behaves exactly like the
-// original. After an error the segment is unusable.
-func (s *Segment) Restore(blocks []*Block, open []*Rows, at Position) error {
+// rows of its open block, and its stream position. open yields those rows in pieces, each with the position after
+// it, and can reuse a piece's memory for the next one. The restored segment behaves exactly like the
+// original, and takes about as much memory. After an error the segment is unusable.
+func (s *Segment) Restore(blocks []*Block, open iter.Seq2[*Rows, Position]) error {
 	s.growScratch(segment.BlockRows)
 	for _, b := range blocks {
 		for i, w := range s.cols {
@@ -37,10 +39,17 @@ func (s *Segment) Restore(blocks []*Block, open []*Rows, at Position) error {
 		}
 		s.rows += segment.BlockRows
 	}
-	for _, b := range open {
-		if err := s.AppendRuns(b.N, b.Cols); err != nil {
+	var at Position
+	for b, after := range open {
+		for i := 0; i < len(b.encodings) && s.rows%segment.BlockRows == 0; i++ {
+			if err := s.cols[i].resumeEncoding(b.encodings[i]); err != nil {
+				return err
+			}
+		}
+		if err := s.AppendRows(*b); err != nil {
 			return err
 		}
+		at = after
 	}
 	if s.rows != at.Rows || len(at.Marks) == 0 {
 		return segment.Corruptf("restored %d rows, expected %d", s.rows, at.Rows)
@@ -69,6 +78,32 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 	}
 	w.addClosedBlock(p, int(p.countNulls(segment.BlockRows)))
 	w.chooseEncoding(p)
+	return nil
+}
+
+// resumeEncoding gives the empty open block the encoding of the original writer, although the table config may have
+// changed. Repeated strings can take thousands of times as much memory without a dictionary, and so can documents
+// without compression.
+func (w *columnWriter) resumeEncoding(how blockEncoding) error {
+	switch how {
+	case dictionaryBlock:
+		if w.dict == nil {
+			w.dict = newDict(w.typ)
+		}
+		if w.dict == nil || slices.ContainsFunc(w.closed, func(p *part) bool { return p.ids == nil }) {
+			return segment.Corruptf("the open block of column %q cannot be dictionary-encoded", w.name)
+		}
+		w.raw = nil
+	case rawBlock, compressedBlock:
+		if len(w.closed) == 0 {
+			w.dict, w.inverted = nil, false
+		}
+		w.pages = w.pages || how == compressedBlock
+		w.raw, w.ids16, w.ids32 = w.newRaw(), nil, nil
+	default:
+		return segment.Corruptf("the open block of column %q has the unknown encoding %d", w.name, how)
+	}
+	w.open = nil
 	return nil
 }
 

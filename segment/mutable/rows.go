@@ -10,23 +10,66 @@ import (
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// Rows is a copy of consecutive rows of a segment, for Segment.AppendRuns. Repeated strings stay
-// dictionary-encoded, because one block of them can take gigabytes otherwise.
+// Rows holds consecutive rows of a segment, for Segment.AppendRows. Repeated strings stay dictionary-encoded and
+// documents stay compressed, because one block of either can take gigabytes otherwise.
 type Rows struct {
 	N    int
-	Cols []column.Encoded // in schema order
+	Cols []column.Encoded // in schema order; a column that is in documents has no values here
+
+	documents []*documents    // by column, or nil
+	encodings []blockEncoding // of the block that the rows came from, by column; nil if unknown
 }
 
-// ReadRows reads the rows from from to the end of their block, but at most n, into buf.
+// blockEncoding says how a block of a column stores its rows. The values are part of the journal's format.
+type blockEncoding uint8
+
+const (
+	dictionaryBlock blockEncoding = iota
+	rawBlock
+	compressedBlock // raw strings in compressed pages
+)
+
+// documentsOf returns the rows of column i if they are compressed, or else nil.
+func (b *Rows) documentsOf(i int) *documents {
+	if b.documents == nil {
+		return nil
+	}
+	return b.documents[i]
+}
+
+// take appends the rows [from, from+n) of column i to w; see columnWriter.take.
+func (b *Rows) take(w *columnWriter, i, from, n, at int, scratch []uint32) {
+	if d := b.documentsOf(i); d != nil {
+		w.takeDocuments(d, from, n, at, scratch)
+	} else {
+		w.take(&b.Cols[i], from, n, at, scratch)
+	}
+}
+
+// ReadRows reads the rows from from to the end of their block, but at most n, into buf. They may share memory
+// with the view.
 func (v *View) ReadRows(from uint32, n int, buf *Rows) error {
 	for len(buf.Cols) < len(v.st.cols) {
 		buf.Cols = append(buf.Cols, column.Encoded{Values: new(column.Vector)})
 	}
-	buf.N, buf.Cols = min(n, segment.BlockRows-int(from%segment.BlockRows)), buf.Cols[:len(v.st.cols)]
+	block, at := int(from/segment.BlockRows), int(from%segment.BlockRows)
+	buf.N, buf.Cols = min(n, segment.BlockRows-at), buf.Cols[:len(v.st.cols)]
+	buf.documents, buf.encodings = buf.documents[:0], buf.encodings[:0]
 	for i := range v.st.cols {
 		c, dst := v.st.column(i), &buf.Cols[i]
 		*dst = column.Encoded{N: buf.N, Values: dst.Values}
-		if c.readRepeatedStrings(from, dst) {
+		p := c.st.open
+		if block < len(c.st.closed) {
+			p = c.st.closed[block]
+		}
+		how, docs := rawBlock, (*documents)(nil)
+		if p.ids != nil {
+			how = dictionaryBlock
+		} else if c.st.pages {
+			how, docs = compressedBlock, p.documents(at, buf.N)
+		}
+		buf.encodings, buf.documents = append(buf.encodings, how), append(buf.documents, docs)
+		if docs != nil || c.readRepeatedStrings(from, dst) {
 			continue
 		}
 		if err := c.Read(from, buf.N, dst.Values); err != nil {
@@ -91,29 +134,33 @@ func (v *View) PutRows(w *frame.Writer, from uint32, buf *Rows) error {
 	w.Uint(uint64(buf.N))
 	for i, c := range buf.Cols {
 		switch {
+		case buf.documents[i] != nil:
+			buf.documents[i].put(w)
 		case c.IDs != nil:
 			putVector(w, c.Values)
 			w.Array(encoding.Bytes(c.IDs))
 			w.Array(encoding.Bytes([]uint64(c.Nulls)))
-		case v.st.cols[i].pages:
-			putDocuments(w, c.Values)
 		default:
 			putVector(w, c.Values)
 		}
+	}
+	clear(buf.documents) // a pooled buffer must not keep the segment's pages
+	for _, how := range buf.encodings {
+		w.Uint(uint64(how))
 	}
 	return nil
 }
 
 // ReadRows reads what PutRows wrote. The result points into the frame.
 func ReadRows(r *frame.Reader, s *schema.Schema) (*Rows, error) {
-	rows := &Rows{N: int(min(r.Uint(), maxRows))}
-	for _, f := range s.Fields {
+	rows := &Rows{N: int(min(r.Uint(), maxRows)), documents: make([]*documents, len(s.Fields))}
+	for i, f := range s.Fields {
 		v, err := readVector(r, f.Type)
 		c := column.Encoded{N: rows.N, Values: v}
 		switch {
 		case err != nil || v.N >= rows.N || f.Type.Kind() != schema.KindBytes:
 		case v.N == 0:
-			err = readDocuments(r, rows.N, v)
+			rows.documents[i], err = readDocuments(r, rows.N)
 		default:
 			c.IDs, c.Nulls = encoding.View[uint32](r.Array()), encoding.View[uint64](r.Array())
 			if len(c.IDs) != rows.N || int(slices.Max(c.IDs)) >= v.N {
@@ -124,6 +171,11 @@ func ReadRows(r *frame.Reader, s *schema.Schema) (*Rows, error) {
 			return nil, err
 		}
 		rows.Cols = append(rows.Cols, c)
+	}
+	if r.More() {
+		for range s.Fields {
+			rows.encodings = append(rows.encodings, blockEncoding(r.Uint()))
+		}
 	}
 	return rows, r.Err()
 }

@@ -29,7 +29,10 @@ func TestRepeatedStringsAreJournaledOnce(t *testing.T) {
 	}
 	mustAppend(t, s, &column.Batch{N: rows, Cols: []*column.Vector{v}})
 	mustCommit(t, s, Commit{NextOffset: "1", Records: rows})
-	got := openRows(t, s, s.Snapshot())[0].Cols[0]
+	var got column.Encoded
+	for rows := range openRows(t, s, s.Snapshot()) {
+		got = rows.Cols[0]
+	}
 	if size := len(got.Values.Data); size != 3*width {
 		t.Errorf("the frame has %d bytes of strings", size)
 	}

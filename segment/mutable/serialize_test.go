@@ -3,6 +3,7 @@ package mutable
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -38,12 +39,9 @@ func images(t testing.TB, s *Segment, v *View) []*Block {
 }
 
 // openRows round-trips the rows of the open block.
-func openRows(t testing.TB, s *Segment, v *View) []*Rows {
+func openRows(t testing.TB, s *Segment, v *View) iter.Seq2[*Rows, Position] {
 	t.Helper()
 	from := uint32(v.Blocks() * segment.BlockRows)
-	if v.NumDocs() == from {
-		return nil
-	}
 	var w frame.Writer
 	v.PutRows(&w, from, new(Rows))
 	r, _, err := frame.Next(encoding.AlignedCopy(w.Bytes()), true)
@@ -54,7 +52,7 @@ func openRows(t testing.TB, s *Segment, v *View) []*Rows {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []*Rows{b}
+	return func(yield func(*Rows, Position) bool) { yield(b, v.Position()) }
 }
 
 func sealedBytes(t testing.TB, v segment.Segment, cfg build.Config) []byte {
@@ -100,7 +98,7 @@ func TestRestoredEqualsOriginal(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					if err := next.Restore(images(t, next, v), openRows(t, next, v), v.Position()); err != nil {
+					if err := next.Restore(images(t, next, v), openRows(t, next, v)); err != nil {
 						t.Fatal(err)
 					}
 					again = next

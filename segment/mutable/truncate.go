@@ -28,19 +28,16 @@ func (v *View) Cut(at Position) (*Segment, error) {
 	for k := range blocks {
 		blocks[k] = v.block(k)
 	}
-	var open []*Rows
-	if first := uint32(len(blocks)) * segment.BlockRows; first < at.Rows {
-		rows := new(Rows)
-		if err := v.ReadRows(first, int(at.Rows-first), rows); err != nil {
-			return nil, err
-		}
-		open = append(open, rows)
+	var open Rows
+	first := uint32(len(blocks)) * segment.BlockRows
+	if err := v.ReadRows(first, int(at.Rows-first), &open); err != nil {
+		return nil, err
 	}
 	s, err := New(st.seg.cfg)
 	if err != nil {
 		return nil, err
 	}
-	return s, s.Restore(blocks, open, at)
+	return s, s.Restore(blocks, func(yield func(*Rows, Position) bool) { yield(&open, at) })
 }
 
 // block returns closed block k in a form that another segment can restore.

@@ -56,7 +56,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 					if err := last.ReadRows(from, int(last.NumDocs()-from), &rest); err != nil {
 						t.Fatal(err)
 					}
-					if err := cut.AppendRuns(rest.N, rest.Cols); err != nil {
+					if err := cut.AppendRows(rest); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -74,7 +74,7 @@ func (co *carryOver) moveTo(live *mutable.Segment) error {
 		if err := co.view.ReadRows(from, int(at.Rows-from), &rows); err != nil {
 			return err
 		}
-		if err := live.AppendRuns(rows.N, rows.Cols); err != nil {
+		if err := live.AppendRows(rows); err != nil {
 			return err
 		}
 	}

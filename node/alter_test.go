@@ -250,6 +250,12 @@ func TestLargeDefaultConflictsWithOlderRows(t *testing.T) {
 		t.Errorf("got %v, want a serialization failure", err)
 	}
 
+	// A NULL element is encoded in one byte, but takes as much memory as any other.
+	run(t, owner, "DROP TABLE filled", "CREATE TABLE filled (n int)")
+	if err := commitAcross(10, "nulls numeric[] DEFAULT array_fill(NULL::numeric, ARRAY[300])"); err == nil || !strings.Contains(err.Error(), "40001") {
+		t.Errorf("NULL elements: got %v, want a serialization failure", err)
+	}
+
 	run(t, owner, "DROP TABLE filled", "CREATE TABLE filled (n int)")
 	many := "c0 numeric"
 	for i := range 200 {

@@ -22,6 +22,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // ChangeOptions controls how the definition of an existing table changes.
@@ -424,7 +425,7 @@ func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, o 
 	return out, nil
 }
 
-// maxFilledBytes limits the encoded defaults that a server adds to each row of a block with an older schema.
+// maxFilledBytes limits the defaults that a server adds to each row of a block with an older schema.
 const maxFilledBytes = 512
 
 // addsLargeDefaults reports whether blocks that were written before next appended its columns must be
@@ -434,10 +435,23 @@ func addsLargeDefaults(old, next *schema.Schema) bool {
 	size := func(s *schema.Schema) (n int) {
 		for i := range s.Fields {
 			if f := &s.Fields[i]; f.Type.Kind() == schema.KindList || f.Type.Kind() == schema.KindBytes {
-				n += len(f.Missing)
+				n += filledBytes(f)
 			}
 		}
 		return n
 	}
 	return size(next) > max(size(old), maxFilledBytes)
+}
+
+// filledBytes returns the memory that the default of an added column takes in each row, or at least its encoded size.
+// The encoding of an array can be much smaller than its elements, for example if they are NULL.
+func filledBytes(f *schema.Field) int {
+	if len(f.Missing) > maxFilledBytes {
+		return len(f.Missing)
+	}
+	v, err := segment.MissingValue(f.Missing, f.Type)
+	if err != nil {
+		return maxFilledBytes + 1
+	}
+	return max(len(f.Missing), int(v.VariableBytes()))
 }

@@ -75,6 +75,11 @@ func checkCall(ctx context.Context, secret string) error {
 	return status.Error(codes.Unauthenticated, "the cluster secret is missing or wrong")
 }
 
+// maxUnauthenticatedBytes limits what a gRPC connection can send before its first authenticated call. The kernel grows
+// the buffers of a socket that keeps receiving to megabytes, and a container's memory limit includes them. A fixed buffer
+// would slow down the traffic between nodes. A node sends the secret in the header of its first call.
+const maxUnauthenticatedBytes = 2 * MaxHeaderBytes
+
 // limiterCredentials makes a connection's PreAuthLimiter slot available to its RPCs, so that the
 // first authenticated RPC can release the slot.
 type limiterCredentials struct {
@@ -91,7 +96,7 @@ type pendingConnInfo struct {
 func (l limiterCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := l.TransportCredentials.ServerHandshake(c)
 	if pc, ok := c.(*pendingConn); ok && err == nil {
-		info = pendingConnInfo{info, pc}
+		info, pc.maxBytes = pendingConnInfo{info, pc}, maxUnauthenticatedBytes
 	}
 	return conn, info, err
 }

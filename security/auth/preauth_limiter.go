@@ -3,6 +3,7 @@ package auth
 import (
 	"container/list"
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"sync"
@@ -161,13 +162,23 @@ type pendingConn struct {
 	active, admitted atomic.Bool
 	header           headerCounter
 	throttle         *connThrottle
+	// If maxBytes is not 0, reads fail once the connection has received more than that without authenticating. It is set
+	// before the first read, and only Read uses received.
+	maxBytes, received int
 }
+
+var errTooMuchData = errors.New("the client has sent too much data without authenticating")
 
 // Read implements net.Conn.
 func (pc *pendingConn) Read(p []byte) (int, error) {
 	n, err := pc.Conn.Read(p)
 	if n > 0 && !pc.active.Swap(true) {
 		pc.slot.MarkActive()
+	}
+	if pc.maxBytes > 0 && !pc.admitted.Load() {
+		if pc.received += n; pc.received > pc.maxBytes {
+			return 0, errTooMuchData
+		}
 	}
 	if !pc.header.add(p[:n]) {
 		return 0, errTooManyHeaders

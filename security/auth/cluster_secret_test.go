@@ -10,6 +10,21 @@ import (
 	"google.golang.org/grpc"
 )
 
+// One read can return both the header of a node's first call and much of a large message.
+func TestLargeFirstCallIsNotCutOff(t *testing.T) {
+	client, server := net.Pipe()
+	defer client.Close()
+	pc := &pendingConn{Conn: server, slot: NewPreAuthLimiter(0).Acquire(server), throttle: newConnThrottle(), maxBytes: maxUnauthenticatedBytes}
+	defer pc.Close()
+	go client.Write(make([]byte, 4*maxUnauthenticatedBytes))
+	for range 2 {
+		if _, err := pc.Read(make([]byte, 2*maxUnauthenticatedBytes)); err != nil {
+			t.Fatal(err)
+		}
+		pc.admit("") // the server has parsed the header
+	}
+}
+
 // gRPC ignores frames of an unknown type, so only the limit ends this connection before PreAuthTimeout.
 func TestUnauthenticatedGRPCConnectionCannotKeepSending(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")

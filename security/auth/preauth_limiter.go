@@ -171,14 +171,14 @@ var errTooMuchData = errors.New("the client has sent too much data without authe
 
 // Read implements net.Conn.
 func (pc *pendingConn) Read(p []byte) (int, error) {
+	// Only earlier reads count, because the server has not seen the credentials that this one may return.
+	if pc.maxBytes > 0 && pc.received > pc.maxBytes && !pc.admitted.Load() {
+		return 0, errTooMuchData
+	}
 	n, err := pc.Conn.Read(p)
+	pc.received += n
 	if n > 0 && !pc.active.Swap(true) {
 		pc.slot.MarkActive()
-	}
-	if pc.maxBytes > 0 && !pc.admitted.Load() {
-		if pc.received += n; pc.received > pc.maxBytes {
-			return 0, errTooMuchData
-		}
 	}
 	if !pc.header.add(p[:n]) {
 		return 0, errTooManyHeaders

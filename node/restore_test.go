@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/crypt"
 	"github.com/alluviumdb/alluvium/security/keyring"
 )
 
@@ -175,4 +177,35 @@ func TestWipeDeletesArchivedBlocks(t *testing.T) {
 	if found := objectsWithMarker(); len(found) > 0 {
 		t.Errorf("the purged row is still in %v", found)
 	}
+}
+
+// Without --accept-clear, the listing understates the size of an unencrypted object. Such a segment is intact, so the
+// restore must not drop it.
+func TestRestoreWithUnencryptedSegment(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.DeepStore, cfg.Secret = "file://"+t.TempDir(), testSecret
+	n := start(t, cfg)
+	run(t, connect(t, n), "CREATE TABLE notes (body text)", "INSERT INTO notes SELECT md5(i::text) FROM generate_series(1, 200) i")
+	post(t, n, "/v1/tables/notes/backup", `{"name":"sealed"}`)
+	n.Close()
+	keys := t.TempDir()
+	if err := os.WriteFile(filepath.Join(keys, "k"), bytes.Repeat([]byte("a"), 64), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cfg.Encryption = Encryption{AcceptClear: true, Config: keyring.Config{ClusterKey: "file:k", Dir: keys}}
+	n = start(t, cfg)
+	run(t, connect(t, n), "CREATE TABLE later (id int)")
+	n.Close()
+
+	cfg.DataDir, cfg.Encryption.AcceptClear = t.TempDir(), false
+	if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{}); !errors.Is(err, crypt.ErrNotEncrypted) {
+		t.Fatalf("got %+v, %v; want an error that names --accept-clear", res, err)
+	}
+	cfg.Encryption.AcceptClear = true
+	if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{}); err != nil || res.MissingRows() != 0 {
+		t.Fatalf("got %+v, %v; want no missing rows", res, err)
+	}
+	awaitAnswer(t, connect(t, start(t, cfg)), "SELECT count(*) FROM notes", "200")
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
 // RestoredTable describes what a new cluster recovers of a table. Row counts include rows that are
@@ -69,6 +70,9 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, cfg Resto
 		size, exists := stored[key]
 		damaged := exists && seg.Bytes > 0 && !archive.HasSize(objstore.Info{Bytes: size}, int64(seg.Bytes))
 		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, clusterstate.Visible(seg); {
+		case durable && damaged && cfg.DeepStore.ClusterKey() != "" && crypt.StoredBytes(size) == int64(seg.Bytes):
+			// The file has the right size, but the listing has subtracted an encryption overhead that the file lacks.
+			return t, nil, fmt.Errorf("could not verify %s: %w", seg.Uri, crypt.ErrNotEncrypted)
 		case durable && damaged && cfg.KeepServers: // the old cluster has not deleted the file, so its servers can repair it
 			if visible {
 				t.ServerOnlyRows += seg.Rows

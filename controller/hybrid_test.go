@@ -607,10 +607,21 @@ func TestHaltedConsumersDoNotBlockOfflineMove(t *testing.T) {
 			if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{report}}); err != nil {
 				t.Fatal(err)
 			}
-			if got := l.boundaries.SealedBefore(l.State(), realtime, now-daysAgo*day, now-(daysAgo-2)*day); got != want {
+			if got := l.boundaries.SealedBefore(l.State(), l.State().Table(realtime.Id), now-daysAgo*day, now-(daysAgo-2)*day); got != want {
 				t.Errorf("%s, rows from before %d days ago: sealed is %t", state, daysAgo, got)
 			}
 		}
+		pause := func(paused bool, code string) {
+			t.Helper()
+			cmd := &pb.Command{Body: &pb.Command_PauseTable{PauseTable: &pb.PauseTable{TableId: realtime.Id, Paused: paused, Code: code}}}
+			if _, err := l.Propose(t.Context(), cmd); err != nil {
+				t.Fatal(err)
+			}
+		}
+		pause(true, state.PauseByHand)
+		f("PAUSED", 10, false) // the backlog may be history in any order, and this pause does not wait for the move
+		pause(false, "")
+		pause(true, state.PauseByQuota)
 		f("PAUSED", 10, true)
 		f("PAUSED", 6, false) // the unread records may have such rows
 		f("NO_PARTITION", 3, true)

@@ -318,8 +318,8 @@ func consumerReports(tab *pb.Table, observed map[string]members.Observation) map
 
 // SealedBefore reports whether all rows older than the time before are in sealed segments, and the
 // consumers have caught up. Once a partition has sealed a row with a timestamp of at least late,
-// its older unsealed rows are ignored, and so is its backlog if it is paused. Otherwise a few late
-// arrivals in each segment would keep the result false forever. Times are in microseconds.
+// its older unsealed rows are ignored, and so is its backlog during a pause for a storage quota. Otherwise
+// a few late arrivals in each segment would keep the result false forever. Times are in microseconds.
 //
 // st must be the state from which the caller takes the sealed segments. In a later state, more may be sealed.
 func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late int64) bool {
@@ -348,8 +348,9 @@ func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late i
 		switch r.GetState() {
 		case "CONSUMING", "NO_PARTITION": // there is no backlog
 		case "PAUSED":
-			// A pause for a storage quota lasts until retention frees space, and retention waits for the move.
-			if !passed[seg.Partition] {
+			// The backlog may have older rows, so the move waits, as it does for a consumer that is catching up. A pause
+			// for a storage quota is the exception: it lasts until retention frees space, and retention waits for the move.
+			if !passed[seg.Partition] || tab.Pause.GetCode() != state.PauseByQuota {
 				return false
 			}
 		default:

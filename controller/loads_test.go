@@ -635,3 +635,26 @@ func testUploadsAreCleared(t *testing.T) {
 		t.Errorf("%s is still there: %v", left, err)
 	}
 }
+
+// Loaded segments have no offsets, so their gaps have the same key.
+func TestLostLoadedSegmentsAreCounted(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t)
+		load := l.begin("k", "append").ID
+		l.stage(load, "a", 1, 2)
+		l.stage(load, "b", 3, 4, 5)
+		l.serve("ONLINE", "a", "b")
+		l.commit(load, 2, 200, nil)
+		lost := &pb.DeleteSegments{TableId: l.State().Segment("a").TableId, Segments: []string{"a", "b"}, Reason: "lost", Lost: true}
+		if _, err := l.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: lost}}); err != nil {
+			t.Fatal(err)
+		}
+		missing := int64(0)
+		for g := range l.State().Gaps() {
+			missing += g.Missing
+		}
+		if missing != 5 {
+			t.Errorf("the gaps have %d missing rows, want 5", missing)
+		}
+	})
+}

@@ -125,14 +125,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {
-			missing := seg.Records
-			if schema.IsWritePartition(seg.Partition) { // its records are blocks of rows
-				missing = seg.Rows
-			}
-			t.putGap(&pb.Gap{
-				TableId: seg.TableId, Partition: seg.Partition, Generation: seg.Generation, FromOffset: seg.StartOffset, ToOffset: seg.EndOffset,
-				FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(missing), Reason: c.Reason,
-			})
+			t.recordLoss(seg, c.Reason)
 			// The lost rows must stop hiding other rows of their keys, as they do in an index that is built from now on.
 			if forgetsKeys && clusterstate.Visible(seg) {
 				t.notePurged([]*pb.Segment{seg})
@@ -160,6 +153,22 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	}
 	t.clampBoundary(c.TableId, gone)
 	return nil, nil
+}
+
+// recordLoss records the gap that a lost segment leaves.
+func (t *tx) recordLoss(seg *pb.Segment, reason string) {
+	g := &pb.Gap{
+		TableId: seg.TableId, Partition: seg.Partition, Generation: seg.Generation, FromOffset: seg.StartOffset, ToOffset: seg.EndOffset,
+		FromText: seg.StartOffsetText, ToText: seg.EndOffsetText, Missing: int64(seg.Records), Reason: reason,
+	}
+	switch {
+	case len(seg.EndOffset) == 0: // loaded segments have neither records nor offsets, so they share one gap
+		earlier, _ := t.gaps.Get(gapKey(g))
+		g.Missing = earlier.GetMissing() + int64(seg.Rows)
+	case schema.IsWritePartition(seg.Partition): // its records are blocks of rows
+		g.Missing = int64(seg.Rows)
+	}
+	t.putGap(g)
 }
 
 // HasKeyIndex reports whether a table exists and is an upsert or dedup table. It decodes the table's definition.

@@ -2,6 +2,7 @@ package mutable
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -123,4 +126,132 @@ func TestRestoredEqualsOriginal(t *testing.T) {
 			}
 		})
 	}
+}
+
+// randomConfig returns the table with other indexing options, as after ALTER TABLE.
+func randomConfig(r *rand.Rand, table *schema.Table) *schema.Table {
+	altered := *table
+	altered.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{Compression: map[string]string{}}}
+	ix := &altered.Config.Indexing
+	for _, f := range table.Schema.Fields {
+		indexable := f.Type.Kind() != schema.KindList && f.Type.Kind() != schema.KindInterval
+		switch k := r.IntN(5); {
+		case k == 0 && indexable:
+			ix.Inverted = append(ix.Inverted, f.Name)
+		case k == 1 && indexable:
+			ix.Dictionary = append(ix.Dictionary, f.Name)
+		case k == 2 && f.Type.ID != schema.TypeSymbol:
+			ix.NoDictionary = append(ix.NoDictionary, f.Name)
+		case k == 3 && f.Type.ID != schema.TypeSymbol:
+			ix.Compression[f.Name] = "PASS_THROUGH"
+		}
+	}
+	return &altered
+}
+
+// replay yields the rows of the open block as a journal does, with one frame for each view. It overwrites a frame
+// once its rows have been used.
+func replay(t testing.TB, views []*View) iter.Seq2[*Rows, Position] {
+	return func(yield func(*Rows, Position) bool) {
+		from, buf := uint32(views[len(views)-1].Blocks()*segment.BlockRows), new(Rows)
+		for _, v := range views {
+			if v.NumDocs() < from {
+				continue
+			}
+			var w frame.Writer
+			err := v.PutRows(&w, from, buf)
+			raw := encoding.AlignedCopy(w.Bytes())
+			r, _, frameErr := frame.Next(raw, true)
+			if err := cmp.Or(err, frameErr); err != nil {
+				t.Fatal(err)
+			}
+			b, err := ReadRows(r, v.st.seg.cfg.Table.Schema)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if !yield(b, v.Position()) {
+				return
+			}
+			clear(raw)
+			from = v.NumDocs()
+		}
+	}
+}
+
+// The table config can change before every restart. Whatever mix of encodings results, the segment must keep its rows
+// through restarts, truncation and a carry-over, and must seal into the same file as a replica that read them once.
+func TestRestoreAfterConfigChange(t *testing.T) {
+	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 41))
+			table, gens := randomTable(r, 3)
+			for i, typ := range []schema.Type{schema.JSON, schema.Text} { // only strings have all three encodings
+				table.Schema.Fields[i].Type, gens[i].typ = typ, typ
+			}
+			must := func(s *Segment, err error) *Segment {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+				return s
+			}
+			altered := func() *Segment {
+				return must(New(Config{Name: "t__3__0__x", Table: randomConfig(r, table), StartOffset: "a"}))
+			}
+			s, ref := altered(), newNaive(table.Schema)
+			views := []*View{s.Snapshot()} // since the last restart
+			for s.Rows() < uint32(testutil.Scale(1, 2)*segment.BlockRows+1000) {
+				rest := segment.BlockRows - int(s.Rows()%segment.BlockRows)
+				b := randomBatch(r, gens, []int{0, r.IntN(100), r.IntN(20_000), r.IntN(20_000), rest}[r.IntN(5)])
+				mustAppend(t, s, b)
+				mustCommit(t, s, Commit{NextOffset: "b"})
+				ref.append(b)
+				v := s.Snapshot()
+				views = append(views, v)
+				switch r.IntN(4) {
+				case 0, 1:
+					s = altered()
+					must(s, s.Restore(images(t, s, v), replay(t, views)))
+				case 2:
+					at := v.Position()
+					at.Rows = []uint32{r.Uint32N(at.Rows + 1), at.Rows &^ (segment.BlockRows - 1)}[r.IntN(2)]
+					s = must(v.Cut(at))
+					copyRows(t, v, s)
+				default:
+					continue
+				}
+				views = []*View{s.Snapshot()}
+				if r.IntN(4) == 0 {
+					checkView(t, r, heldView{s.Snapshot(), int(s.Rows())}, table, ref)
+				}
+			}
+			replica, carried := must(New(s.cfg)), must(New(s.cfg))
+			mustAppend(t, replica, &column.Batch{N: int(s.Rows()), Cols: ref.cols})
+			mustCommit(t, replica, Commit{NextOffset: "b"})
+			copyRows(t, s.Snapshot(), carried)
+			bc := build.Config{Table: s.cfg.Table}
+			want := sealedBytes(t, replica.Snapshot(), bc)
+			for _, s := range []*Segment{s, carried} {
+				checkView(t, r, heldView{s.Snapshot(), int(replica.Rows())}, table, ref)
+				if !bytes.Equal(sealedBytes(t, s.Snapshot(), bc), want) {
+					t.Errorf("the sealed files differ (carried over: %t)", s == carried)
+				}
+			}
+		})
+	}
+}
+
+// copyRows appends and commits the rows of v that s lacks.
+func copyRows(t testing.TB, v *View, s *Segment) {
+	t.Helper()
+	var rows Rows
+	for from := s.Rows(); from < v.NumDocs(); from += uint32(rows.N) {
+		if err := v.ReadRows(from, int(v.NumDocs()-from), &rows); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.AppendRows(rows); err != nil {
+			t.Fatal(err)
+		}
+	}
+	mustCommit(t, s, Commit{NextOffset: v.Position().NextOffset})
 }

@@ -41,7 +41,9 @@ func (s *Segment) Restore(blocks []*Block, open iter.Seq2[*Rows, Position]) erro
 	}
 	var at Position
 	for b, after := range open {
-		for i := 0; i < len(b.encodings) && s.rows%segment.BlockRows == 0; i++ {
+		// A segment without rows has nothing that could expand, so it follows the table config.
+		resumes := s.rows%segment.BlockRows == 0 && (s.rows > 0 || b.N > 0)
+		for i := 0; i < len(b.encodings) && resumes; i++ {
 			if err := s.cols[i].resumeEncoding(b.encodings[i]); err != nil {
 				return err
 			}

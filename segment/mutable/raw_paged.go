@@ -141,13 +141,14 @@ type documents struct {
 	pages    *pagedValues
 	first, n int
 	nulls    column.Bitmap // bit 0 is row first
+	file     any           // keeps the pages mapped; see part.file
 }
 
 // documents returns the rows [from, from+n) of a raw block without copying them. It returns nil if they take less
 // than a page, or if the block has no pages.
 func (p *part) documents(from, n int) *documents {
 	pages, ok := p.vals.(*pagedValues)
-	d := &documents{pages: pages, first: from, n: n}
+	d := &documents{pages: pages, first: from, n: n, file: p.file}
 	if !ok || d.size() < pageBytes {
 		return nil
 	}

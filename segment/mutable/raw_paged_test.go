@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -138,6 +140,33 @@ func TestPagesCompressDocuments(t *testing.T) {
 			t.Error("rows did not round-trip through the frame")
 		}
 	}
+}
+
+// Cut no longer uses its view when it copies the rows, so the rows must keep their block's file mapped.
+func TestRowsKeepTheirFileMapped(t *testing.T) {
+	s, err := New(Config{Table: &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON}}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	docs := column.New(schema.JSON, 0)
+	for range segment.BlockRows {
+		docs.AppendString("{}")
+	}
+	mustAppend(t, s, &column.Batch{N: docs.N, Cols: []*column.Vector{docs}})
+	mustCommit(t, s, Commit{})
+	block, file := images(t, s, s.Snapshot())[0], new([64]byte)
+	block.parts[0].file = file
+	s.Adopt(map[int]*Block{0: block})
+	mapped := weak.Make(file)
+	var rows Rows
+	if err := s.Snapshot().ReadRows(0, docs.N, &rows); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if mapped.Value() == nil {
+		t.Error("the file can be unmapped while the rows point into it")
+	}
+	runtime.KeepAlive(rows)
 }
 
 func TestRangesOfOpenIDs(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -350,4 +351,43 @@ func TestCorruption(t *testing.T) {
 	f(rowsName(1, 2), cut, segment.BlockRows+500, segment.ErrCorrupt)
 	f(rowsName(1, 2), flip, 500, segment.ErrCorrupt)
 	f(rowsName(0, 1), func(b []byte) []byte { return []byte(strings.Repeat("x", 100)) }, segment.BlockRows+600, nil)
+}
+
+// Wherever a rows file is damaged, recovery keeps exactly the frames before the damage.
+func TestDamageAtEveryByte(t *testing.T) {
+	fs, name := memory(t), filepath.Join(testDir, rowsName(0, 1))
+	j, s, _ := open(t, fs, "")
+	var raw []byte
+	var rowsBefore []uint32 // by byte: the rows of all earlier frames
+	for _, n := range []int{0, 9, 2, 5} {
+		before := s.Rows()
+		if n > 0 {
+			fill(t, s, n)
+		}
+		checkpoint(t, j, s)
+		var err error
+		if raw, err = vfs.ReadFile(fs, name); err != nil {
+			t.Fatal(err)
+		}
+		for len(rowsBefore) < len(raw) {
+			rowsBefore = append(rowsBefore, before)
+		}
+	}
+	j.Close()
+	for at, want := range rowsBefore {
+		flipped, zeroed := slices.Clone(raw), slices.Clone(raw)
+		flipped[at] ^= 0x80
+		clear(zeroed[at:])
+		for k, damaged := range [][]byte{raw[:at], flipped, zeroed} {
+			if err := vfs.WriteFile(fs, name, damaged); err != nil {
+				t.Fatal(err)
+			}
+			if k == 2 && raw[at] == 0 {
+				continue // the frame may end with zeros
+			}
+			if _, s, res := open(t, fs, ""); s.Rows() != want || k > 0 && !errors.Is(res.Damage, segment.ErrCorrupt) {
+				t.Fatalf("damage %d at byte %d: %d rows instead of %d, %v", k, at, s.Rows(), want, res.Damage)
+			}
+		}
+	}
 }

@@ -109,7 +109,7 @@ func TestStringsOfAFrameAreAllocatedOnce(t *testing.T) {
 	if err != nil || rows.Cols[0].Values.N != distinct {
 		t.Fatalf("got a dictionary of %d strings, and error %v", rows.Cols[0].Values.N, err)
 	}
-	if allocated > 2*distinct*width {
+	if allocated > 2*distinct*width && !testutil.RaceEnabled { // with the race detector, slices.Grow allocates twice
 		t.Errorf("allocated %d bytes for %d bytes of strings", allocated, distinct*width)
 	}
 }

@@ -285,6 +285,10 @@ func (inf *inferrer) schema() *schema.Schema {
 			}
 			inf.note("Column %q is renamed to %s.", c.name, field.Name)
 		}
+		if typ, ok := c.guess.typeWithoutOutliers(); ok {
+			inf.note("%s is %s only because of %d of its %d sampled values, such as %q. If those are errors, change its type to %s.",
+				field.Name, field.Type, c.guess.texts, c.guess.values, c.guess.firstText, typ)
+		}
 		s.Fields = append(s.Fields, field)
 		inf.fields = append(inf.fields, c)
 	}

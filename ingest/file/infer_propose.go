@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -182,6 +183,8 @@ func (inf *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 	}
 	if best >= 0 {
 		inf.note("%s is the time column and sort key; it had no NULLs in the sample.", s.Fields[best].Name)
+	} else if i := slices.IndexFunc(s.Fields, func(f schema.Field) bool { return f.Role == schema.DateTime }); i >= 0 && stats[i].rows > 0 {
+		inf.note("The table has no time column, because %s has NULLs in the sample. To reject such rows instead, set time_column.", s.Fields[i].Name)
 	}
 	return best
 }

@@ -3,6 +3,7 @@ package file
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -133,4 +134,27 @@ func TestSampledColumnRejectsWhatItCannotHold(t *testing.T) {
 	f("a.csv", "x\n2024-05-06\n2024-05-06 17:30:00\n", schema.Date)
 	f("a.csv", "x\n1.5\n9007199254740993\n", schema.Float64)
 	f("a.json", `{"x":1.5} {"x":-12345678901234567891}`, schema.Float64)
+}
+
+// A few bad records change the proposal, so the notes must point them out.
+func TestInferNamesOutliers(t *testing.T) {
+	good := strings.Repeat(`{"n": 1, "at": "2026-01-02 10:00:00", "word": "a"}`+"\n", 199)
+	f := func(last string, want ...string) {
+		t.Helper()
+		inputs, err := Find(t.Context(), []string{writeTemp(t, "a.json", []byte(good+last))}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		inf, err := Infer(t.Context(), inputs, InferOptions{Table: "t"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := slices.DeleteFunc(inf.Notes, func(note string) bool { return !strings.Contains(note, " because ") })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got the notes %q, want %q", last, got, want)
+		}
+	}
+	f(`{"n": 2, "at": "2026-01-03", "word": 7}`)
+	f(`{"n": "n/a", "at": "2026-01-03"}`, `n is text only because of 1 of its 200 sampled values, such as "n/a". If those are errors, change its type to bigint.`)
+	f(`{"n": 2}`, "The table has no time column, because at has NULLs in the sample. To reject such rows instead, set time_column.")
 }

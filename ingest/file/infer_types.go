@@ -38,6 +38,29 @@ type typeGuess struct {
 	single   bool // at least one sampled value was not a list
 	declared schema.Type
 	mixed    bool // files declare different types
+
+	// values counts the sampled scalars, and texts those of shapeText, of which firstText is the first.
+	values, texts int
+	firstText     string
+}
+
+// add records a sampled scalar or JSON document.
+func (g *typeGuess) add(s shape, value []byte) {
+	const maxShownBytes = 40
+	g.shapes |= s
+	g.values++
+	if s == shapeText {
+		if g.texts++; g.texts == 1 {
+			g.firstText = strings.ToValidUTF8(string(value[:min(len(value), maxShownBytes)]), "")
+		}
+	}
+}
+
+// typeWithoutOutliers returns the type that a text column would have without at most 1% of its values.
+func (g *typeGuess) typeWithoutOutliers() (_ schema.Type, ok bool) {
+	rest := *g
+	rest.shapes &^= shapeText
+	return rest.typ(), g.texts > 0 && 100*g.texts <= g.values && rest.typ() != g.typ()
 }
 
 // declare records the type from a file's own schema.
@@ -78,7 +101,7 @@ func shapeOf(t schema.Type) shape {
 // cell records a CSV value.
 func (g *typeGuess) cell(b []byte) {
 	g.single = true
-	g.shapes |= cellShape(b)
+	g.add(cellShape(b), b)
 }
 
 func cellShape(b []byte) shape {
@@ -142,12 +165,12 @@ func timeShape(t []byte) shape {
 // value records a valid JSON value other than null.
 func (g *typeGuess) value(v []byte) {
 	isList := jsontext.EachItem(v, func(element []byte) bool {
-		g.shapes |= jsonShape(element)
+		g.add(jsonShape(element), bytes.Trim(element, `"`))
 		return true
 	})
 	if g.list = g.list || isList; !isList {
 		g.single = true
-		g.shapes |= jsonShape(v)
+		g.add(jsonShape(v), bytes.Trim(v, `"`))
 	}
 }
 

@@ -421,13 +421,13 @@ func (t *Table) checkConvertible(f *schema.Field) error {
 			WithDetail("The history of column %q cannot be converted.", f.Name).
 			WithHint("Choose a type that holds every value of the old type, or add a column of the new type and fill it with UPDATE.")
 	case t.Type == schema.Realtime, t.old.Config.TimeColumn == f.Name, slices.Contains(t.old.VersionKey(), f.Name):
-		what := "the table's time column or upsert key"
+		what, hint := "the table's time column or upsert key", "Create a new table from a query that casts the column, then rename the new table."
 		if t.Type == schema.Realtime {
-			what = "a stream table"
+			what, hint = "a stream table", "Create a new table with the new type on the same stream, or cast the column in a view."
 		}
 		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot change the column type: rewriting %s is not supported", what).
 			WithDetail("The values of column %q would have to be converted to type %s.", f.Name, f.Type).
-			WithHint("Create a new table from a query that casts the column, then rename the new table.")
+			WithHint("%s", hint)
 	case slices.ContainsFunc(t.Schema.ForeignKeys, func(k schema.ForeignKey) bool { return slices.Contains(k.Columns, f.Name) }):
 		return ConvertedForeignKey()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -195,6 +196,47 @@ func TestCheckForLossMakesProgress(t *testing.T) {
 				fx.ctx = ctx
 				values, _ := fx.read(fx.open(0, fx.at(oldest.seq.String()+"+")), 1)
 				expect(t, "values", values, "[x]")
+			})
+		})
+	}
+}
+
+// On a sparse shard, many empty reads lie between the last consumed record and the next one. They must not each repeat
+// the check for data loss, unless records may have expired before the reader has passed them.
+func TestCheckForLossOnSparseShard(t *testing.T) {
+	for name, tc := range map[string]struct {
+		span, delay time.Duration // how much of the stream each read covers, and how long it takes
+		lost        bool
+	}{
+		"the reader outruns the trim horizon":   {span: time.Minute},
+		"the trim horizon overtakes the reader": {span: time.Second, delay: 5 * time.Second, lost: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, 1, func(fx *fixture) {
+				fx.putOne("consumed")
+				oldest, err := (&poller{shard: fx.src.stream.shard(fx.src.shardID(0))}).first(fx.ctx)
+				fx.must(err)
+				time.Sleep(clockSlack)
+				fx.putOne("x")
+				time.Sleep(minRetention - clockSlack - clockSlack/4)
+				fx.putOne("y")
+				fx.fake.LimitScans(fx.stream, tc.span)
+				fx.fake.SetDelay(tc.delay)
+				ctx, cancel := context.WithTimeout(fx.ctx, time.Hour)
+				defer cancel()
+				go func() {
+					for retry.Sleep(ctx, time.Second) {
+						fx.fake.Trim(fx.stream, time.Now().Add(-minRetention))
+					}
+				}()
+				r := fx.open(0, fx.at(oldest.seq.String()+"+"))
+				b, err := r.Fetch(ctx)
+				for err == nil && len(b.Records) == 0 {
+					b, err = r.Fetch(ctx)
+				}
+				if lost := errors.As(err, new(*ingest.OutOfRangeError)); lost != tc.lost || !lost && (err != nil || string(b.Records[0].Value) != "x") {
+					t.Errorf("got %+v, %v", b, err)
+				}
 			})
 		})
 	}

@@ -60,6 +60,9 @@ type poller struct {
 	check    bool
 	expected *big.Int
 	skip     bool
+	// scannedTo is the time in the stream that iterator has reached, if the last read had no new records. On a
+	// sparse shard, it is far ahead of the position.
+	scannedTo time.Time
 
 	// responseAt is the time as of which the latest response is known to be current. It becomes the
 	// reader's LastResponse once the response's records have all been delivered.
@@ -173,6 +176,12 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if err != nil {
 		return nil, err
 	}
+	if mayBeTrimmed && p.iterator != nil && !p.scannedTo.IsZero() {
+		// Kinesis has measured the iterator's lag, so clock skew does not matter, but the duration of this read does.
+		if mayBeTrimmed, err = p.exceedsRetention(ctx, p.src.now().Sub(p.scannedTo)+callTimeout); err != nil {
+			return nil, err
+		}
+	}
 	if p.iterator == nil || mayBeTrimmed && !p.check {
 		if err := p.seek(ctx, mayBeTrimmed); err != nil {
 			return nil, err
@@ -182,6 +191,7 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	if p.check && p.skip {
 		limit = min(limit+1, maxLimit) // the first record has already been consumed
 	}
+	began, from := p.src.now(), p.at.whole()
 	out, err := p.shard.read(ctx, p.iterator, limit)
 	if err != nil {
 		return nil, p.pollError(err)
@@ -192,6 +202,9 @@ func (p *poller) read(ctx context.Context) (*ingest.RawBatch, error) {
 	b, err := p.handleResponse(ctx, responseOf(out))
 	if err != nil {
 		return nil, err
+	}
+	if p.scannedTo = (time.Time{}); !from.before(p.at.whole()) {
+		p.scannedTo = began.Add(-time.Duration(aws.ToInt64(out.MillisBehindLatest)) * time.Millisecond)
 	}
 	if p.iterator = out.NextShardIterator; !p.ended && !p.check && aws.ToInt64(out.MillisBehindLatest) == 0 {
 		p.cursor = p.shard.join(p)
@@ -243,7 +256,7 @@ func (p *poller) seek(ctx context.Context, mayBeTrimmed bool) error {
 	if err := p.checkStreamIdentity(ctx); err != nil {
 		return err
 	}
-	p.check, p.expected, p.skip = mayBeTrimmed, nil, false
+	p.check, p.expected, p.skip, p.scannedTo = mayBeTrimmed, nil, false, time.Time{}
 	from := p.at
 	if mayBeTrimmed && from.kind == atRecord {
 		from, p.expected, p.skip = from.within(0), from.seq, from.isAfter()
@@ -291,8 +304,12 @@ func (p *poller) mayBeTrimmed(ctx context.Context) (bool, error) {
 	if !p.isOld() {
 		return false, nil
 	}
+	return p.exceedsRetention(ctx, p.age())
+}
+
+func (p *poller) exceedsRetention(ctx context.Context, age time.Duration) (bool, error) {
 	keep, err := p.src.RetentionMillis(ctx)
-	return p.age().Milliseconds() > keep, err
+	return age.Milliseconds() > keep, err
 }
 
 // seekError distinguishes a trimmed sequence number, an expired shard and a recreated stream from

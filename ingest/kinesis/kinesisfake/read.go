@@ -1,6 +1,10 @@
 package kinesisfake
 
-import "time"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Kinesis service limits. readLimit is in reads per second per shard.
 const (
@@ -19,10 +23,11 @@ type iterator struct {
 	Next          uint64
 	Generation    int
 	IssuedMillis  int64
+	ScannedMillis int64 // the time in the stream that earlier reads have reached, or 0; see LimitScans
 }
 
 func (s *Server) iterator(stream string, sh *shard, next uint64) string {
-	return encodeToken(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli()})
+	return encodeToken(iterator{stream, sh.id(), next, s.generation, s.now().UnixMilli(), 0})
 }
 
 // getShardIterator silently accepts trimmed sequence numbers, as AWS does. Reads then start at the
@@ -108,9 +113,32 @@ func (s *Server) getRecords(in struct {
 		next := s.iterator(st.name, sh, it.Next)
 		return readResult{MillisBehindLatest: pretendBehind, NextShardIterator: &next, Records: []readRecord{}}, nil
 	}
+	if res, ok := s.scan(st, sh, it, in.Limit); ok {
+		return res, nil
+	}
 	res, _ := s.read(st, sh, it.Next, in.Limit)
 	sh.spent = time.Now().Add(transferTime(res.Records) - time.Second)
 	return res, nil
+}
+
+// scan reads the next span of a shard (see LimitScans). It returns false unless the span ends before the last record.
+func (s *Server) scan(st *stream, sh *shard, it iterator, limit int) (readResult, bool) {
+	rest := sh.from(it.Next)
+	if sh.scanSpan == 0 || len(rest) == 0 {
+		return readResult{}, false
+	}
+	end := time.UnixMilli(cmp.Or(it.ScannedMillis, rest[0].arrival.UnixMilli())).Add(sh.scanSpan)
+	n := slices.IndexFunc(rest, func(r record) bool { return r.arrival.After(end) })
+	if n < 0 || limit > 0 && n > limit {
+		return readResult{}, false
+	}
+	res := readResult{Records: []readRecord{}}
+	if n > 0 {
+		res, it.Next = s.read(st, sh, it.Next, n)
+	}
+	it.IssuedMillis, it.ScannedMillis = s.now().UnixMilli(), end.UnixMilli()
+	res.MillisBehindLatest, res.NextShardIterator = s.now().Sub(end).Milliseconds(), new(encodeToken(it))
+	return res, true
 }
 
 // transferTime returns how long records take at a shard's throughput limit.

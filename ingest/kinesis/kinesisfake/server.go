@@ -209,6 +209,12 @@ func (s *Server) ReadEmpty(stream string, n int) {
 	s.each(stream, func(sh *shard) { sh.pretendEmpty = n })
 }
 
+// LimitScans makes each read cover only the given span of the stream's time. As in AWS,
+// a reader then needs many empty reads to get from one record of a sparse shard to the next.
+func (s *Server) LimitScans(stream string, span time.Duration) {
+	s.each(stream, func(sh *shard) { sh.scanSpan = span })
+}
+
 func (s *Server) each(stream string, f func(*shard)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

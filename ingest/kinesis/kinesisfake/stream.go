@@ -35,8 +35,9 @@ type shard struct {
 	records      []record
 	changed      chan struct{} // closed when a record arrives; nil if no subscription is waiting
 	reads        []time.Time
-	spent        time.Time // the throughput limit blocks reads until this time
-	pretendEmpty int       // number of upcoming reads that return no records; see ReadEmpty
+	spent        time.Time     // the throughput limit blocks reads until this time
+	pretendEmpty int           // number of upcoming reads that return no records; see ReadEmpty
+	scanSpan     time.Duration // see LimitScans
 }
 
 type record struct {

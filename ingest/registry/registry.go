@@ -42,6 +42,9 @@ const (
 	// would expire before the last ID has been looked up.
 	negativeTTL, negativeTTLPerID = time.Second, 20 * time.Millisecond
 	maxConcurrentRequests         = 16
+	// forgetAfter is how long an expired "schema not found" response is remembered. Until then, records with the
+	// same ID get no further grace period, so that a steady flow of them does not delay ingestion.
+	forgetAfter = time.Minute
 	// Limits on the caches and on responses.
 	maxSchemas, maxUnknown, maxImports, maxResponseBytes = 4096, 1 << 19, 256, 16 << 20
 	// codeNoSchema is the registry's "schema not found" error code.
@@ -199,10 +202,17 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	}
 	// All wanted schemas were just loaded. If one is wanted again, its cache entry has already
 	// expired or been evicted.
-	if wanted, pending = c.resolveCached(records, now); pending == nil && len(wanted) > 0 {
+	switch wanted, pending = c.resolveCached(records, now); {
+	case pending != nil:
+		return pending
+	case len(wanted) > 0:
 		return fmt.Errorf("schema registry: schema %s is no longer cached and must be fetched again", wanted[0])
 	}
-	return pending
+	// Evict only now, because a batch may need more schemas than the limit, and several attempts to load them.
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	evictOldest(c.known, maxSchemas)
+	return nil
 }
 
 // resolveCached sets schemas from the caches. It returns the IDs that must be fetched, and an error
@@ -216,7 +226,10 @@ func (c *Client) resolveCached(records []ingest.Record, now time.Time) (wanted [
 		a := c.unknown[id]
 		waits := func(r *ingest.Record) bool { return a.fetchedAt.Sub(time.UnixMicro(r.Timestamp)) < grace }
 		switch {
-		case a == nil || now.Sub(a.fetchedAt) >= ttl:
+		case a == nil || now.Sub(a.fetchedAt) >= ttl+forgetAfter:
+			delete(c.unknown, id)
+			wanted = append(wanted, id)
+		case now.Sub(a.fetchedAt) >= ttl:
 			wanted = append(wanted, id)
 		case a.fetchedAt.Sub(a.since) >= grace || !slices.ContainsFunc(waiting, waits):
 			for _, r := range waiting {
@@ -271,22 +284,22 @@ func (c *Client) load(ctx context.Context, id schemaID) error {
 		delete(c.unknown, id)
 	}
 	if s.Format == "" {
-		cachePut(c.unknown, a, maxUnknown)
+		c.unknown[id] = a
+		evictOldest(c.unknown, maxUnknown)
 	} else {
-		cachePut(c.known, a, maxSchemas)
+		c.known[id] = a
 	}
 	return nil
 }
 
-// cachePut adds an entry. If the cache is full, it first evicts the older half.
-func cachePut(cache map[schemaID]*cacheEntry, a *cacheEntry, limit int) {
-	if len(cache) >= limit {
+// evictOldest shrinks a cache that exceeds its limit to half of the limit.
+func evictOldest(cache map[schemaID]*cacheEntry, limit int) {
+	if len(cache) > limit {
 		byAge := slices.SortedFunc(maps.Values(cache), func(x, y *cacheEntry) int { return x.fetchedAt.Compare(y.fetchedAt) })
-		for _, old := range byAge[:limit/2] {
+		for _, old := range byAge[:len(byAge)-limit/2] {
 			delete(cache, old.id)
 		}
 	}
-	cache[a.id] = a
 }
 
 // document is the JSON body of a registry response.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -176,6 +177,53 @@ func TestHangingURLDoesNotBlockASchemaWithReferences(t *testing.T) {
 		defer cancel()
 		if err := c.Resolve(ctx, record(2, time.Now())); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// memoryRegistry returns a client of a registry that has the schemas for which exists returns true.
+func memoryRegistry(t *testing.T, exists func() bool) *Client {
+	c := client(t, "http://works")
+	c.http.Transport = hangingHost{http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if exists() {
+			fmt.Fprint(w, `{"schema":"s"}`)
+			return
+		}
+		w.WriteHeader(http.StatusNotFound)
+		fmt.Fprint(w, `{"error_code":40403}`)
+	})}
+	return c
+}
+
+func TestBatchWithMoreSchemasThanTheCacheHolds(t *testing.T) {
+	c := memoryRegistry(t, func() bool { return true })
+	var records []ingest.Record
+	for id := range uint32(maxSchemas + 1) {
+		records = append(records, record(id, time.Now())[1])
+	}
+	if err := c.Resolve(t.Context(), records); err != nil {
+		t.Fatal(err)
+	}
+	if slices.ContainsFunc(records, func(r ingest.Record) bool { return r.Schema == nil }) || len(c.known) > maxSchemas {
+		t.Errorf("a record has no schema, or the cache has too many (%d)", len(c.known))
+	}
+}
+
+// A bogus record can name an ID that the registry assigns much later, when one of its nodes lags.
+func TestGracePeriodBeginsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := memoryRegistry(t, func() bool { return false })
+		waits := func() bool { return c.Resolve(t.Context(), record(7, time.Now())) != nil }
+		for range 2 {
+			if !waits() {
+				t.Fatal("the record does not wait for its schema")
+			}
+			for range 100 { // a steady flow of bogus records waits only once
+				if time.Sleep(grace); waits() {
+					t.Fatal("the record waits after the grace period")
+				}
+			}
+			time.Sleep(time.Hour)
 		}
 	})
 }

@@ -6,7 +6,9 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -275,4 +277,37 @@ func testCarryOverSurvivesStreamLoss(t *testing.T) {
 	c.checkLedger()
 	c.restart()
 	c.awaitEvents(150)
+}
+
+// unreadableRowsFS fails to open the rows files of journals until the given time.
+type unreadableRowsFS struct {
+	vfs.FS
+	until time.Time
+}
+
+func (f unreadableRowsFS) Open(name string) (vfs.File, error) {
+	if strings.HasSuffix(name, ".rows") && time.Now().Before(f.until) {
+		return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EIO}
+	}
+	return f.FS.Open(name)
+}
+
+// A read error that passes loses no rows, although only the journal has them. One that lasts does not stop ingestion.
+func TestUnreadableJournal(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		restart := func(fault, wait time.Duration) {
+			c.srv.Close()
+			c.fs = unreadableRowsFS{vfs.OS, time.Now().Add(fault)}
+			c.start()
+			time.Sleep(wait)
+		}
+		c.add(0, 0, 150)
+		c.awaitEvents(150)
+		restart(time.Hour, 6*time.Minute)
+		c.awaitEvents(150)
+		c.stream.Trim(0, 150)
+		restart(10*time.Second, 30*time.Second)
+		c.awaitEvents(150)
+	})
 }

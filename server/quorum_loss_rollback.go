@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/vfs"
-	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/server/consume"
 	"github.com/alluviumdb/alluvium/server/instance"
 )
@@ -77,7 +76,7 @@ func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
 		return err
 	}
 	dir := s.env.JournalDir(seg.TableId, seg.Name)
-	j, live, _, err := journal.Open(s.env.FS, dir, cfg, "")
+	j, live, _, err := s.consumers.OpenJournal(seg, cfg, nil)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -35,22 +36,41 @@ type Restored struct {
 	Damage error
 }
 
+// ErrUnreadable means that a read of the journal failed for a reason that may pass, such as an I/O error or a lack
+// of file descriptors.
+var ErrUnreadable = errors.New("could not read the journal")
+
 // Open recovers a consuming segment after a crash or restart by replaying the journal in dir, which it creates if needed. It
 // returns the segment with its journal. If end is not empty, checkpoints past that offset are
-// ignored. Open fails only if mutable.New rejects cfg or the encryption key is unavailable
-// (vfs.ErrLocked); other errors are reported in Restored.Damage.
+// ignored. Corrupt and missing files are reported in Restored.Damage, and the files that depend on them are deleted.
+//
+// Open fails, and deletes nothing, if mutable.New rejects cfg, the encryption key is unavailable (vfs.ErrLocked)
+// or a read fails (ErrUnreadable).
 func Open(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
+	return (&recovery{end: end}).run(fsys, dir, cfg)
+}
+
+// Salvage is like Open, but treats a failed read as damage. It is the last resort if ErrUnreadable persists.
+func Salvage(fsys vfs.FS, dir string, cfg mutable.Config, end string) (*Journal, *mutable.Segment, Restored, error) {
+	return (&recovery{end: end, salvages: true}).run(fsys, dir, cfg)
+}
+
+func (rec *recovery) run(fsys vfs.FS, dir string, cfg mutable.Config) (*Journal, *mutable.Segment, Restored, error) {
 	j := &Journal{
 		fs: fsys, dir: dir, cfg: cfg, key: keyOf(&cfg), writer: make(chan struct{}, 1),
 		watermark: watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)},
 	}
 	_ = j.makeDir() // the first write tries again, and reports the error
-	rec := recovery{j: j, end: end}
+	rec.j = j
+	watermark, err := j.watermark.read()
+	if err := rec.tolerate(watermarkName, err); err != nil {
+		return nil, nil, Restored{}, err
+	}
+	j.watermark.rows.Store(watermark)
 	seg, err := rec.open()
 	if err != nil {
 		return nil, nil, Restored{}, err
 	}
-	j.watermark.rows.Store(j.watermark.read())
 	return j, seg, Restored{Note: rec.note, ReadWatermark: j.Watermark(), Damage: rec.err}, nil
 }
 
@@ -59,19 +79,37 @@ func Remove(fsys vfs.FS, dir string) error { return fsys.RemoveAll(dir) }
 
 // recovery searches for the latest complete checkpoint.
 type recovery struct {
-	j      *Journal
-	end    string
-	blocks []*mutable.Block // blocks read so far, from block 0 without gaps
-	broken bool             // true if the block after those in blocks is unreadable
-	note   string
-	err    error
+	j        *Journal
+	end      string
+	salvages bool             // see Salvage
+	blocks   []*mutable.Block // blocks read so far, from block 0 without gaps
+	broken   bool             // true if the block after those in blocks is unreadable
+	note     string
+	err      error
+}
+
+// tolerate records an error in the named file as damage. It returns an error instead if the file may be intact, so
+// that recovery must not continue without it. err may be nil.
+func (rec *recovery) tolerate(name string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, vfs.ErrLocked):
+		return err
+	case rec.salvages, errors.Is(err, segment.ErrCorrupt), errors.Is(err, fs.ErrNotExist):
+		rec.err = errors.Join(rec.err, fmt.Errorf("%s: %w", name, err))
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w", ErrUnreadable, name, err)
 }
 
 // open restores the segment from the newest usable rows file.
 func (rec *recovery) open() (*mutable.Segment, error) {
 	names, err := rec.j.fs.List(rec.j.dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		rec.err = err
+	if !errors.Is(err, fs.ErrNotExist) {
+		if err := rec.tolerate(rec.j.dir, err); err != nil {
+			return nil, err
+		}
 	}
 	slices.Sort(names)
 	for _, name := range slices.Backward(names) {
@@ -83,12 +121,14 @@ func (rec *recovery) open() (*mutable.Segment, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := rec.restore(seg, name, block); errors.Is(err, errPastEnd) {
+		stop, err := rec.restore(seg, name, block)
+		if errors.Is(err, errPastEnd) {
 			continue
-		} else if errors.Is(err, vfs.ErrLocked) {
-			return nil, err // the encryption key is unavailable, so keep all files
-		} else if err != nil {
-			rec.err = errors.Join(rec.err, fmt.Errorf("%s: %w", name, err))
+		}
+		if err := cmp.Or(rec.tolerate(name, stop), rec.tolerate(name, err)); err != nil {
+			return nil, err
+		}
+		if err != nil {
 			continue
 		}
 		rec.j.blocks, rec.j.rows.number, rec.j.old = block, number, []string{name}
@@ -114,48 +154,44 @@ func (rec *recovery) clear(names []string, rows string) {
 	}
 }
 
-var (
-	errNoUsableRows = errors.New("the journal has no usable rows")
-	errPastEnd      = errors.New("all journal entries are past the segment's end offset")
-)
+var errPastEnd = errors.New("all journal entries are past the segment's end offset")
 
 // restore loads a rows file and its preceding blocks into seg. It reads one frame at a time, because every frame
 // repeats the strings that its rows use, so the file can be far larger than the segment.
-func (rec *recovery) restore(seg *mutable.Segment, name string, block int) error {
+//
+// After an error, seg is unusable. If only a later frame is unusable, stop says why, and seg has the rows before it.
+func (rec *recovery) restore(seg *mutable.Segment, name string, block int) (stop, err error) {
 	f, err := rec.j.fs.Open(rec.j.path(name))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.Close()
 	size, err := f.Size()
 	if err != nil {
-		return err
+		return nil, err
+	}
+	if size == 0 {
+		return nil, segment.Corruptf("the file is empty")
 	}
 	rec.note = ""
 	frames := frame.NewScanner(f, size)
 	rows, at, err := rec.readRows(frames, block, mutable.Position{})
-	if errors.Is(err, errPastEnd) {
-		return err
-	} else if err != nil {
-		return errors.Join(errNoUsableRows, err)
+	if err != nil {
+		return nil, err
 	}
 	if err := rec.openBlocks(block); err != nil {
-		return err
+		return nil, err
 	}
-	var stop error // why there are no further rows
 	usable := func(yield func(*mutable.Rows, mutable.Position) bool) {
 		for stop == nil && yield(rows, at) {
 			rows, at, stop = rec.readRows(frames, block, at)
 		}
 	}
-	switch err := segment.Guard(func() error { return seg.Restore(rec.blocks[:block], usable) }); {
-	case err != nil, errors.Is(stop, io.EOF), errors.Is(stop, errPastEnd):
-		return err
-	case errors.Is(stop, vfs.ErrLocked):
-		return stop
+	err = segment.Guard(func() error { return seg.Restore(rec.blocks[:block], usable) })
+	if errors.Is(stop, io.EOF) || errors.Is(stop, errPastEnd) {
+		return nil, err
 	}
-	rec.err = stop // the frames before the damage are still usable
-	return nil
+	return stop, err
 }
 
 // openBlocks extends rec.blocks to at least n blocks.

@@ -274,7 +274,10 @@ func TestFaultAtEveryOperation(t *testing.T) {
 		for at, done := int64(1), false; !done; at += testutil.Scale[int64](19, 1) {
 			mem := memory(t)
 			disk := &vfstest.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
-			j, s, _ := open(t, disk, "")
+			j, s, _, err := Salvage(disk, testDir, config(), "")
+			if err != nil {
+				t.Fatal(err)
+			}
 			written := uint32(0)
 			for i := range 20 {
 				fill(t, s, []int{50, 65_000}[i/19])
@@ -388,6 +391,32 @@ func TestDamageAtEveryByte(t *testing.T) {
 			if _, s, res := open(t, fs, ""); s.Rows() != want || k > 0 && !errors.Is(res.Damage, segment.ErrCorrupt) {
 				t.Fatalf("damage %d at byte %d: %d rows instead of %d, %v", k, at, s.Rows(), want, res.Damage)
 			}
+		}
+	}
+}
+
+// A read error says nothing about the files, which may be the only copy of the rows.
+func TestReadErrorLosesNothing(t *testing.T) {
+	mem := memory(t)
+	j, s, _ := open(t, mem, "")
+	for _, n := range []int{9, segment.BlockRows, 7} {
+		fill(t, s, n)
+		checkpoint(t, j, s)
+	}
+	if err := j.Shutdown(s.Snapshot(), "", s.Rows()); err != nil {
+		t.Fatal(err)
+	}
+	for at, done := int64(1), false; !done; at++ {
+		disk := vfstest.NewErrorFS(mem.CrashClone(), at)
+		j, got, res, err := Open(disk, testDir, config(), "")
+		if done = disk.Count() < at; errors.Is(err, ErrUnreadable) {
+			j, got, res, err = Open(disk, testDir, config(), "")
+		}
+		if err != nil {
+			t.Fatalf("fault at %d: %v", at, err)
+		}
+		if j.Close(); got.Rows() != s.Rows() || res.ReadWatermark != s.Rows() {
+			t.Errorf("fault at %d: %d of %d rows, %+v", at, got.Rows(), s.Rows(), res)
 		}
 	}
 }

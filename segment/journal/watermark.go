@@ -73,18 +73,20 @@ func (wf *watermarkFile) open() error {
 }
 
 // read returns the last intact entry, or 0.
-func (wf *watermarkFile) read() uint32 {
+func (wf *watermarkFile) read() (uint32, error) {
 	raw, err := vfs.ReadFile(wf.fs, wf.path)
-	if err != nil {
-		return 0
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
 	}
 	for n := len(raw) / watermarkEntryBytes; n > 0; n-- {
 		b := raw[(n-1)*watermarkEntryBytes:][:watermarkEntryBytes]
 		if crc32c.Sum(b[:4]) == binary.LittleEndian.Uint32(b[4:]) {
-			return binary.LittleEndian.Uint32(b)
+			return binary.LittleEndian.Uint32(b), nil
 		}
 	}
-	return 0
+	return 0, nil
 }
 
 func (wf *watermarkFile) close() {
@@ -116,9 +118,10 @@ func (j *Journal) AdvanceWatermark(rows uint32) error {
 // Watermark returns the current read watermark, in rows.
 func (j *Journal) Watermark() uint32 { return j.watermark.rows.Load() }
 
-// ReadWatermark returns the read watermark stored in dir, or 0 if there is none.
+// ReadWatermark returns the read watermark stored in dir, or 0 if there is none or it cannot be read.
 func ReadWatermark(fsys vfs.FS, dir string) uint32 {
-	return (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
+	rows, _ := (&watermarkFile{fs: fsys, path: filepath.Join(dir, watermarkName)}).read()
+	return rows
 }
 
 // unknownWatermarkName is the name of an empty marker file. While it exists, the number of rows

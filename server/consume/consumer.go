@@ -109,7 +109,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	if err != nil {
 		return err
 	}
-	j, live, rows, err := s.openJournal(seg, cfg)
+	j, live, rows, err := s.OpenJournal(seg, cfg, seg.EndOffset)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package consume
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"sync"
@@ -31,12 +32,22 @@ type journalNote struct {
 	Offset string `json:"offset"`
 }
 
-// openJournal replays a segment's journal to recover its rows after a crash or restart. If the
-// segment has ended, it recovers rows only up to the end offset.
-func (s *Service) openJournal(seg *pb.Segment, cfg mutable.Config) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
+// salvageAfter is how long the reads of a journal may fail before the server gives up its unreadable files. They may
+// hold the only copy of their rows, but a bad sector must not stop ingestion forever.
+const salvageAfter = 5 * time.Minute
+
+// OpenJournal replays a segment's journal to recover its rows after a crash or restart. If end is not empty, it
+// recovers rows only up to that offset. The caller must retry after journal.ErrUnreadable, which lasts at most salvageAfter.
+func (s *Service) OpenJournal(seg *pb.Segment, cfg mutable.Config, end []byte) (*journal.Journal, *mutable.Segment, journal.Restored, error) {
 	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
-	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(seg.EndOffset))
-	if err != nil {
+	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(end))
+	if errors.Is(err, journal.ErrUnreadable) {
+		if since, _ := s.unreadable.LoadOrStore(seg.Name, start); start.Sub(since.(time.Time)) < salvageAfter {
+			return nil, nil, res, err
+		}
+		j, live, res, err = journal.Salvage(s.env.FS, dir, cfg, string(end))
+	}
+	if s.unreadable.Delete(seg.Name); err != nil {
 		return nil, nil, res, err
 	}
 	if res.Damage != nil {

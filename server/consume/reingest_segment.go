@@ -73,7 +73,7 @@ func (s *Service) replay(ctx context.Context, rt *tableRuntime, t *clusterview.T
 	if err != nil {
 		return nil, nil, err
 	}
-	j, live, _, err := s.openJournal(seg, cfg)
+	j, live, _, err := s.OpenJournal(seg, cfg, seg.EndOffset)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -52,14 +52,15 @@ type Service struct {
 	// downloads the segment instead. Tests may change it before any consumer starts.
 	CatchUpTime time.Duration
 
-	cfg      Config
-	env      *instance.Env
-	segments *segstore.Set
-	peers    *peer.Pool
-	keys     *pkindex.Set
-	writes   *writelog.Store
-	feeds    *feed.Service
-	copied   sync.Map // time of the last attempt to copy a journal, by segment name
+	cfg        Config
+	env        *instance.Env
+	segments   *segstore.Set
+	peers      *peer.Pool
+	keys       *pkindex.Set
+	writes     *writelog.Store
+	feeds      *feed.Service
+	copied     sync.Map // time of the last attempt to copy a journal, by segment name
+	unreadable sync.Map // time since which the reads of a journal have failed, by segment name
 	// blockSlots limits the large blocks that are being appended, and so by how much they can exceed the memory limit.
 	// Tables that merge rows use mergeSlots instead, because a small block of theirs can hold a slot for many seconds.
 	blockSlots, mergeSlots chan struct{}
@@ -226,7 +227,10 @@ func (s *Service) StopConsumer(name string) {
 }
 
 // ForgetSegment discards what the service remembers about a segment that has left this server.
-func (s *Service) ForgetSegment(name string) { s.copied.Delete(name) }
+func (s *Service) ForgetSegment(name string) {
+	s.copied.Delete(name)
+	s.unreadable.Delete(name)
+}
 
 // appendedWrites returns the next sequence number of each bucket that has a consumer here.
 func (s *Service) appendedWrites(table uint32) map[schema.Bucket]uint64 {

@@ -1,11 +1,14 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -403,4 +406,52 @@ func TestExpiredEventsOfBusySource(t *testing.T) {
 		f.createVersioned("a (id int PRIMARY KEY)", "db.s.a", "stream.decoder = debezium, stream.transaction_topic = 'db.transaction'")
 		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason ~ 'lacks records'", "1\n")
 	})
+}
+
+// A commit group moves to another server if any of its tables cannot read the stream, not only the first.
+func TestCommitGroupFailover(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		var cutOff atomic.Pointer[cluster]
+		for _, c := range f.servers {
+			f.stop(c)
+			c.openFor = func(cfg *schema.StreamConfig) ingest.Source {
+				return failingListing{c.stream, func() bool { return cfg.Properties["stream.client.id"] == "b" && cutOff.Load() == c }}
+			}
+			f.start(c)
+		}
+		const options = " (id int PRIMARY KEY) WITH SYSTEM VERSIONING WITH (replication = 3, stream = kafka, stream.brokers = 'none:1', " +
+			"stream.start = smallest, stream.topic = 'fed', stream.commit_marker = day"
+		f.exec("CREATE TABLE a" + options + ")")
+		f.exec("CREATE TABLE b" + options + `, stream."client.id" = 'b')`)
+		deliver := func(day int) {
+			t.Helper()
+			f.send(0, `{"id":%d}`, day)
+			f.send(0, `{"day":"%d"}`, day)
+			awaitResult(t, f.conn, fmt.Sprintf("SELECT tables FROM system.commits WHERE message = '%d'", day), "[a b]\n")
+		}
+		time.Sleep(5 * time.Second)
+		deliver(1)
+		for _, c := range f.servers {
+			if len(c.srv.consumers.FeedReports()) > 0 {
+				cutOff.Store(c)
+			}
+		}
+		f.exec("ALTER TABLE a ADD COLUMN note text") // starts a new session
+		time.Sleep(time.Minute)
+		deliver(2)
+	})
+}
+
+// failingListing cannot list its partitions while fails returns true.
+type failingListing struct {
+	ingest.Source
+	fails func() bool
+}
+
+func (s failingListing) Partitions(ctx context.Context) ([]ingest.Partition, error) {
+	if s.fails() {
+		return nil, errors.New("the brokers do not respond")
+	}
+	return s.Source.Partitions(ctx)
 }

@@ -68,6 +68,8 @@ type cluster struct {
 	open     func() ingest.Source // opens the server's source; nil uses the stream field
 	scrub    time.Duration        // Config.ScrubInterval; 0 means the default
 	scrubAge time.Duration        // Config.ScrubAge; 0 means the default
+	// openFor is like open, for a source that depends on the table.
+	openFor func(*schema.StreamConfig) ingest.Source
 	// opened receives the function by which the source reports the errors that it retries. It may be nil.
 	opened func(ingest.RetryFunc)
 	// diskUsed is the simulated disk usage, in GiB out of 100.
@@ -379,9 +381,12 @@ func (c *cluster) tryStart() error {
 	s, err := New(Config{
 		Instance: inst, Memory: c.memory,
 		DataDir: c.data, FS: c.disk, Disk: c.monitor, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
-		OpenSource: func(_ context.Context, _ *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
+		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, onRetry ingest.RetryFunc) (ingest.Source, []string, error) {
 			if c.opened != nil {
 				c.opened(onRetry)
+			}
+			if c.openFor != nil {
+				return c.openFor(cfg), nil, nil
 			}
 			if c.open != nil {
 				return c.open(), nil, nil

@@ -35,7 +35,13 @@ func (fd *Feed) isElected(seg *pb.Segment) bool {
 	order, instances := feedOrder(seg), fd.env.View.State().Instances
 	before := slices.Index(order, fd.env.Instance.Id)
 	canFeed := func(id string) bool { return fd.Ctx.Err() != nil || fd.svc.PeerCanFeed(instances[id], seg) }
-	return !slices.ContainsFunc(order[:before], canFeed) && !(fd.impaired() && slices.ContainsFunc(order[before+1:], canFeed))
+	return !slices.ContainsFunc(order[:before], canFeed) && !(fd.groupImpaired() && slices.ContainsFunc(order[before+1:], canFeed))
+}
+
+// groupImpaired reports whether fd or another feed of its commit group is impaired. The first feed's election decides for
+// all of them, and one that cannot read holds up the others.
+func (fd *Feed) groupImpaired() bool {
+	return fd.impaired() || slices.ContainsFunc(fd.commitGroup(), (*Feed).impaired)
 }
 
 // feedOrder returns a segment's replicas in order of priority for reading the table's stream.

@@ -139,7 +139,7 @@ func (fd *Feed) impaired() bool {
 
 // Unavailable reports whether another server should be elected instead of this one.
 func (fd *Feed) Unavailable() bool {
-	return fd.impaired() || fd.env.Draining.Load() && fd.leases.status().Health == pb.FeederHealth_FEEDER_IDLE
+	return fd.groupImpaired() || fd.env.Draining.Load() && fd.leases.status().Health == pb.FeederHealth_FEEDER_IDLE
 }
 
 // Progress returns the staleness of each stream partition that this server reads. It includes the

@@ -356,6 +356,32 @@ func TestFeederStartsDespiteOfflineNewPartition(t *testing.T) {
 	})
 }
 
+// The listing keeps failing if one of several topics has been deleted. A new session must read the other partitions, as
+// the previous one did.
+func TestFeederStartsDespiteFailingListing(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, feedPartitions)
+		var fails atomic.Bool
+		for _, c := range f.servers {
+			c.open = func() ingest.Source { return failingListing{c.stream, fails.Load} }
+		}
+		f.restartServers()
+		f.createVersioned("one (id int PRIMARY KEY)", "fed", "buckets = 1")
+		f.createVersioned("shared (id int PRIMARY KEY)", "fed", "buckets = 6")
+		for round := range 2 {
+			for p := range feedPartitions {
+				f.send(p, `{"id":%d}`, round*feedPartitions+p)
+			}
+			time.Sleep(time.Minute)
+			for _, table := range []string{"one", "shared"} {
+				awaitResult(t, f.conn, "SELECT count(*) FROM "+table, fmt.Sprintln((round+1)*feedPartitions))
+			}
+			fails.Store(true)
+			f.restartServers()
+		}
+	})
+}
+
 // TestOffsetsOfTransactionalIngestion pauses stream ingestion into a temporal table, resumes it at
 // a later offset, and rewinds it.
 func TestOffsetsOfTransactionalIngestion(t *testing.T) {

@@ -43,6 +43,22 @@ func (fd *Feed) discovered(l streams.Listing) error {
 	return err
 }
 
+// assumeListing returns the registered partitions in place of a listing that keeps failing, as it does once one of
+// several topics has been deleted. A new session then reads what the previous one did.
+//
+// It returns nil while the listing may still succeed, or if the session cannot do without one: only a listing shows
+// the parents of shards, and that a delivery or a transaction has no records in further partitions.
+func (f *feeder) assumeListing() map[uint32]ingest.Partition {
+	if !f.feed.listingFails() || f.table.Config.Stream.Kind != "kafka" || boundaryTopic(f.table) != "" {
+		return nil
+	}
+	parts := map[uint32]ingest.Partition{}
+	for id, at := range committedPositions(f.state()) {
+		parts[id] = ingest.Partition{ID: id, Name: strconv.Itoa(int(id)), Stream: at.Stream}
+	}
+	return parts
+}
+
 // partitionEvents returns a counter that increases whenever a stream partition is registered or
 // read to its end.
 func (f *feeder) partitionEvents() (n int) {

@@ -26,7 +26,7 @@ type readerSet struct {
 func (f *feeder) runReaders() error {
 	s := readerSet{f: f, started: time.Now(), readers: map[uint32]*blockSink{}}
 	defer s.running.Wait()
-	var recheck <-chan time.Time
+	recheck := time.After(f.svc.ElectionInterval)
 	for {
 		select {
 		case s.listed = <-f.listings:
@@ -37,6 +37,10 @@ func (f *feeder) runReaders() error {
 			return nil
 		}
 		if s.listed == nil {
+			s.listed = f.assumeListing()
+		}
+		if s.listed == nil {
+			recheck = time.After(f.svc.ElectionInterval)
 			continue
 		}
 		// Cancel the session on error instead of returning. The deferred Wait blocks until the

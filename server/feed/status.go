@@ -144,8 +144,13 @@ func (fd *Feed) unreachable() bool {
 	fd.status.mu.Lock()
 	yielded := time.Since(fd.status.yieldedAt) < fd.svc.RecheckInterval
 	fd.status.mu.Unlock()
+	return yielded || fd.listingFails() || fd.allSilent()
+}
+
+// listingFails reports whether the partition listing has been failing for FailoverAfter.
+func (fd *Feed) listingFails() bool {
 	since := fd.Stream.UnreachableSince()
-	return yielded || !since.IsZero() && time.Since(since) >= fd.svc.FailoverAfter || fd.allSilent()
+	return !since.IsZero() && time.Since(since) >= fd.svc.FailoverAfter
 }
 
 // allSilent reports whether there are active partitions and none has responded within FailoverAfter.

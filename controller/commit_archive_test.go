@@ -3,12 +3,17 @@ package controller
 import (
 	"bytes"
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
@@ -16,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/security/attestation"
 )
 
 // If archiving old commit records to the deep store is interrupted, the retry uses the same object
@@ -227,5 +233,69 @@ func TestOwnerPaysForTheDefinitionsOfATable(t *testing.T) {
 		if !strings.Contains(fmt.Sprint(err), "only administrators") {
 			t.Errorf("UNDROP TABLE: got %v, want the limit", err)
 		}
+	})
+}
+
+// outageSigner fails while down is true.
+type outageSigner struct {
+	attestation.Signer
+	down atomic.Bool
+}
+
+func (s *outageSigner) Sign(ctx context.Context, digest []byte) (signature, publicKey []byte, err error) {
+	if s.down.Load() {
+		return nil, nil, errors.New("the KMS does not respond")
+	}
+	return s.Signer.Sign(ctx, digest)
+}
+
+// While a checkpoint cannot be signed, the retries do not read the archived commits again.
+func TestSignerOutageReadsCommitsOnce(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
+			t.Fatal(err)
+		}
+		signer := &outageSigner{Signer: attestation.LocalSigner{Key: key}}
+		signer.down.Store(true)
+		var requests atomic.Int32
+		n := startSingleNode(t, func(c *Config) {
+			c.Signer, c.DeepStore = signer, objstore.WithHooks(deep, objstore.Hooks{After: func(c objstore.Call) {
+				if strings.HasPrefix(c.Key, "commits/") {
+					requests.Add(1)
+				}
+			}})
+		})
+		register(t, n, serverInstance("s1", 1))
+		tab := temporalTable(t, n)
+		commit := func(i int) {
+			block := &pb.WriteBlock{Id: fmt.Sprint("b", i), Rows: 1, SchemaVersion: tab.SchemaVersion, Digest: []byte{byte(i)}, Data: []byte("rows")}
+			w := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Blocks: []*pb.WriteBlock{block}}}}
+			if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: w}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range 11 {
+			commit(i)
+		}
+		if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(30 * time.Second)
+		before := requests.Load()
+		commit(11)
+		time.Sleep(time.Minute)
+		if more := requests.Load() - before; more > 0 {
+			t.Errorf("the retries made %d requests for archived commits", more)
+		}
+		signer.down.Store(false)
+		eventually(t, "the latest commit is signed", func() bool {
+			_, err := deep.Head(t.Context(), attestation.CheckpointKey(n.State().ClusterID, n.State().CommitLog().Head()))
+			return err == nil
+		})
 	})
 }

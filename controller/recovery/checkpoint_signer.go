@@ -36,6 +36,9 @@ const (
 type checkpointSigner struct {
 	arc  *Archive
 	last *attestation.Checkpoint // nil until it is read from the deep store
+	// unsigned follows last, and waits for the KMS or the deep store. It is kept for the retries, because
+	// computing it can read all archived commits.
+	unsigned *attestation.Checkpoint
 	// runTotals caches the totals of the runs of commits up to lastInRuns, which never change.
 	runTotals  attestation.Totals
 	lastInRuns uint64
@@ -76,20 +79,24 @@ func (s *checkpointSigner) sign(ctx context.Context, st *state.State) (err error
 			return err
 		}
 	}
-	log := st.CommitLog()
-	if log.Head() <= s.last.Commit { // another controller has already signed this commit
-		return nil
-	}
-	if s.last.Commit == 0 {
-		if err := checkSummaries(ctx, s.arc.DeepStore, log); err != nil {
+	for s.last.Commit < st.CommitLog().Head() { // another controller may have signed this commit already
+		if s.unsigned == nil {
+			if s.unsigned, err = s.nextCheckpoint(ctx, st); err != nil {
+				return err
+			}
+		}
+		if err := s.publish(ctx, s.unsigned); err != nil {
 			return err
 		}
+		s.last, s.unsigned = s.unsigned, nil
 	}
-	next, err := s.nextCheckpoint(ctx, st)
-	if err != nil {
-		return err
-	}
-	signed, err := attestation.Sign(ctx, s.arc.Signer, next)
+	return nil
+}
+
+// publish signs a checkpoint and writes it to the deep store.
+func (s *checkpointSigner) publish(ctx context.Context, c *attestation.Checkpoint) error {
+	c.SignedAt = s.arc.Now().UTC()
+	signed, err := attestation.Sign(ctx, s.arc.Signer, c)
 	if err != nil {
 		return err
 	}
@@ -97,12 +104,11 @@ func (s *checkpointSigner) sign(ctx context.Context, st *state.State) (err error
 	if err != nil {
 		return err
 	}
-	err = s.arc.DeepStore.PutIfAbsent(ctx, attestation.CheckpointKey(st.ClusterID, next.Commit), bytes.NewReader(data), int64(len(data)))
-	if err != nil && !errors.Is(err, objstore.ErrExists) {
-		return err
+	err = s.arc.DeepStore.PutIfAbsent(ctx, attestation.CheckpointKey(c.Cluster, c.Commit), bytes.NewReader(data), int64(len(data)))
+	if errors.Is(err, objstore.ErrExists) {
+		return nil
 	}
-	s.last = next
-	return nil
+	return err
 }
 
 // checkSummaries compares the summaries of archived commits with their records. A restored cluster takes
@@ -128,11 +134,16 @@ func checkSummaries(ctx context.Context, deep objstore.Store, log *state.CommitL
 // nextCheckpoint returns the checkpoint of st, or an error if its log does not extend the last checkpoint.
 func (s *checkpointSigner) nextCheckpoint(ctx context.Context, st *state.State) (*attestation.Checkpoint, error) {
 	log := st.CommitLog()
+	if s.last.Commit == 0 {
+		if err := checkSummaries(ctx, s.arc.DeepStore, log); err != nil {
+			return nil, err
+		}
+	}
 	tree, err := OpenCommitTree(ctx, s.arc.DeepStore, log)
 	if err != nil {
 		return nil, err
 	}
-	next := &attestation.Checkpoint{Cluster: st.ClusterID, Commit: log.Head(), SignedAt: s.arc.Now().UTC(), Previous: s.last.Commit, Totals: s.totals(log)}
+	next := &attestation.Checkpoint{Cluster: st.ClusterID, Commit: log.Head(), Previous: s.last.Commit, Totals: s.totals(log)}
 	if next.Root, err = tree.Root(next.Commit); err != nil {
 		return nil, err
 	}

@@ -601,9 +601,10 @@ func TestHaltedConsumersDoNotBlockOfflineMove(t *testing.T) {
 		if _, err := l.PublishSegment(t.Context(), publish); err != nil {
 			t.Fatal(err)
 		}
+		backlog := int64(5)
 		f := func(state string, daysAgo int64, want bool) {
 			t.Helper()
-			report := &pb.ConsumerReport{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: state}
+			report := &pb.ConsumerReport{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: state, LagRecords: backlog}
 			if _, err := l.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: loadServer, Consumers: []*pb.ConsumerReport{report}}); err != nil {
 				t.Fatal(err)
 			}
@@ -626,5 +627,9 @@ func TestHaltedConsumersDoNotBlockOfflineMove(t *testing.T) {
 		f("PAUSED", 6, false) // the unread records may have such rows
 		f("NO_PARTITION", 3, true)
 		f("CATCHING_UP", 10, false)
+		backlog = -1
+		f("PAUSED", 6, false)
+		backlog = 0
+		f("PAUSED", 6, true) // an idle partition never seals a later row
 	})
 }

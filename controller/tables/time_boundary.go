@@ -350,7 +350,8 @@ func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late i
 		case "PAUSED":
 			// The backlog may have older rows, so the move waits, as it does for a consumer that is catching up. A pause
 			// for a storage quota is the exception: it lasts until retention frees space, and retention waits for the move.
-			if !passed[seg.Partition] || tab.Pause.GetCode() != state.PauseByQuota {
+			// An idle partition never passes late, but has no backlog either.
+			if tab.Pause.GetCode() != state.PauseByQuota || !passed[seg.Partition] && r.LagRecords != 0 {
 				return false
 			}
 		default:

@@ -209,3 +209,47 @@ func TestRestoreWithUnencryptedSegment(t *testing.T) {
 	}
 	awaitAnswer(t, connect(t, start(t, cfg)), "SELECT count(*) FROM notes", "200")
 }
+
+// A server that rebuilds a lost file stores it under the same key, but its bytes may differ. A restore to a state from
+// before the rebuild must use that file, and no file with other rows.
+func TestRestoreWithRebuiltSegmentFile(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	cfg, deep := testConfig(t), t.TempDir()
+	cfg.DeepStore, cfg.Secret = "file://"+deep, testSecret
+	n := start(t, cfg)
+	for _, table := range []string{"notes", "other"} {
+		run(t, connect(t, n), "CREATE TABLE "+table+" (body text)", "INSERT INTO "+table+" SELECT md5(i || '"+table+"') FROM generate_series(1, 200) i")
+		post(t, n, "/v1/tables/"+table+"/backup", `{"name":"`+table+`"}`)
+	}
+	// A reindexed copy has the same rows in other bytes, like a rebuilt file.
+	run(t, connect(t, n), "CREATE INDEX ON notes (body)")
+	var rebuilt []byte
+	testutil.Eventually(t, func() error {
+		if err := filepath.WalkDir(cfg.DataDir, func(path string, _ fs.DirEntry, err error) error {
+			if filepath.Ext(path) == ".derived" {
+				rebuilt, err = os.ReadFile(path)
+			}
+			return err
+		}); err != nil || rebuilt != nil {
+			return err
+		}
+		return errors.New("the segment is not reindexed")
+	})
+	n.Close()
+	objects, err := filepath.Glob(filepath.Join(deep, "segments", "*", "*.seg"))
+	if err != nil || len(objects) != 2 {
+		t.Fatalf("objects %v, %v", objects, err)
+	}
+	for _, object := range objects {
+		if err := os.WriteFile(object, rebuilt, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	cfg.DataDir = t.TempDir()
+	if res, err := Restore(t.Context(), cfg, recovery.RestoreOptions{}); err != nil || res.MissingRows() != 200 {
+		t.Fatalf("got %+v, %v; want only the rows of the other table to be missing", res, err)
+	}
+	awaitAnswer(t, connect(t, start(t, cfg)), "SELECT count(DISTINCT body) FROM notes", "200")
+}

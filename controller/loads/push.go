@@ -24,6 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/access"
+	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 // Pinot's tools push a segment as an archive or a URI. Its rows are rebuilt into one Alluvium
@@ -270,7 +271,7 @@ func Property(text []byte, key string) string {
 // pushNative loads one Alluvium segment. The load key derives from the content, so a retry is
 // idempotent.
 func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb.Table, name string, err error) {
-	footer, err := readFooter(f.file, f.Size)
+	footer, err := format.LoadFooter(f.file, f.Size)
 	if err != nil {
 		return nil, "", apierr.Invalid("the file is neither an Alluvium segment nor a Pinot segment archive: %v", err)
 	}

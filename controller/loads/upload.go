@@ -192,7 +192,7 @@ func (u *Upload) drop() {
 func (mgr *Manager) describe(
 	tab *pb.Table, l *pb.Load, name string, file io.ReaderAt, size int64, crc uint32, parts map[uint32]*segment.Partitions,
 ) (*pb.Segment, error) {
-	f, err := readFooter(file, size)
+	f, err := format.LoadFooter(file, size)
 	if unreadable, ok := errors.AsType[*api.Error](err); ok {
 		return nil, unreadable
 	}
@@ -225,46 +225,6 @@ func (mgr *Manager) checkSchemaVersion(l *pb.Load, m *segment.Metadata) error {
 			"export its rows with alluvium segment convert, and load them with alluvium ingest", m.Name)
 	}
 	return nil
-}
-
-// maxFooterBytes guards against a corrupt footer length.
-const maxFooterBytes = 256 << 20
-
-func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
-	if size < format.HeaderBytes+format.TrailerBytes {
-		return nil, segment.Corruptf("invalid file size of %d bytes", size)
-	}
-	read := func(off, n int64) ([]byte, error) {
-		b := make([]byte, n)
-		_, err := r.ReadAt(b, off)
-		return b, err
-	}
-	head, err := read(0, format.HeaderBytes)
-	if err != nil {
-		return nil, err
-	}
-	if err := format.CheckHeader(head); err != nil {
-		return nil, err
-	}
-	tail, err := read(size-format.TrailerBytes, format.TrailerBytes)
-	if err != nil {
-		return nil, err
-	}
-	t, err := format.ReadTrailer(tail, uint64(size))
-	if err != nil {
-		return nil, err
-	}
-	if t.FooterLength > maxFooterBytes {
-		return nil, segment.Corruptf("invalid footer size of %d bytes", t.FooterLength)
-	}
-	footer, err := read(int64(t.FooterOffset), int64(t.FooterLength))
-	if err != nil {
-		return nil, err
-	}
-	if crc32c.Sum(footer) != t.FooterCRC {
-		return nil, segment.Corruptf("footer checksum mismatch")
-	}
-	return format.ReadFooter(footer, t.FooterOffset)
 }
 
 // checkMetadata rejects a segment that does not match the table.

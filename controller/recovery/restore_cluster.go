@@ -242,6 +242,9 @@ func (res *Restored) inspectTables(ctx context.Context, st *state.State, cfg Res
 		return nil, err
 	}
 	for tab := range st.Tables() {
+		if st, err = adoptRebuiltFiles(ctx, st, tab, cfg.DeepStore, stored); err != nil {
+			return nil, err
+		}
 		t, gone, err := inspectTable(ctx, st, tab, cfg, stored)
 		if err != nil {
 			return nil, err

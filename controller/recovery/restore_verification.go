@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
@@ -11,9 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/security/crypt"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 // RestoredTable describes what a new cluster recovers of a table. Row counts include rows that are
@@ -68,7 +72,7 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, cfg Resto
 	for seg := range st.TableSegments(tab.Id) {
 		key, err := cfg.DeepStore.Key(seg.Uri)
 		size, exists := stored[key]
-		damaged := exists && seg.Bytes > 0 && !archive.HasSize(objstore.Info{Bytes: size}, int64(seg.Bytes))
+		damaged := exists && !isSizeOf(seg, size)
 		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, clusterstate.Visible(seg); {
 		case durable && damaged && cfg.DeepStore.ClusterKey() != "" && crypt.StoredBytes(size) == int64(seg.Bytes):
 			// The file has the right size, but the listing has subtracted an encryption overhead that the file lacks.
@@ -102,6 +106,67 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, cfg Resto
 		return t, nil, fmt.Errorf("could not verify the unsealed rows of table %q: %w", tab.Name, err)
 	}
 	return t, gone, nil
+}
+
+// isSizeOf reports whether an object with the listed size can be the file that seg describes.
+func isSizeOf(seg *pb.Segment, listed int64) bool {
+	return seg.Bytes == 0 || archive.HasSize(objstore.Info{Bytes: listed}, int64(seg.Bytes))
+}
+
+// adoptRebuiltFiles returns st with the files that servers have rebuilt since. Such a file has replaced a lost one under the
+// same key. It has the same rows, but servers would reject it for its size and checksum.
+func adoptRebuiltFiles(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]int64) (*state.State, error) {
+	for _, seg := range slices.Collect(st.TableSegments(tab.Id)) {
+		key, _ := deep.Key(seg.Uri) // a file in another store is not in stored
+		if listed, exists := stored[key]; !exists || isSizeOf(seg, listed) || seg.RowSum == 0 {
+			continue
+		}
+		switch crc, size, err := describeIfSameRows(ctx, deep, key, seg); {
+		case err == nil:
+			st = st.WithRebuiltFile(seg, crc, uint64(size))
+		case !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, objstore.ErrRange):
+			return nil, fmt.Errorf("could not verify %s: %w", seg.Uri, err)
+		}
+	}
+	return st, nil
+}
+
+// describeIfSameRows returns the CRC32C and the size of an object, or segment.ErrCorrupt if it is not a file with the rows of seg.
+func describeIfSameRows(ctx context.Context, deep objstore.Store, key string, seg *pb.Segment) (crc uint32, size int64, err error) {
+	info, err := deep.Head(ctx, key) // a listed size may include the overhead of encryption
+	if err != nil {
+		return 0, 0, err
+	}
+	footer, err := format.LoadFooter(objectReader{ctx, deep, key}, info.Bytes)
+	if err != nil {
+		return 0, 0, err
+	}
+	if m := footer.Meta; m.RowSum != seg.RowSum || uint64(m.NumDocs) != seg.Rows {
+		return 0, 0, segment.Corruptf("the file has other rows")
+	}
+	in, err := deep.Get(ctx, key)
+	if err != nil {
+		return 0, 0, err
+	}
+	defer in.Close()
+	sum := crc32c.New()
+	size, err = io.Copy(sum, in)
+	return sum.Sum32(), size, err
+}
+
+// objectReader reads ranges of an object.
+type objectReader struct {
+	ctx  context.Context
+	deep objstore.Store
+	key  string
+}
+
+// ReadAt implements io.ReaderAt.
+func (r objectReader) ReadAt(p []byte, off int64) (int, error) {
+	if err := r.deep.GetRange(r.ctx, r.key, off, p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // verifyBlocks reads each block, and counts its rows as recovered or missing.

@@ -196,6 +196,16 @@ func (t *tx) replaceFile(seg *pb.Segment, r *pb.PublishSegmentRequest) *pb.Segme
 	return seg
 }
 
+// WithRebuiltFile returns the state with another file for a segment, which has the same rows. It is for a restore
+// to a state from before replaceFile.
+func (s *State) WithRebuiltFile(seg *pb.Segment, crc uint32, size uint64) *State {
+	t := newTx(s, s.Index, &pb.Command{})
+	seg = clone(seg)
+	seg.Crc, seg.Bytes = crc, size
+	t.setSegment(seg)
+	return &t.State
+}
+
 func describeFile(seg *pb.Segment, r *pb.PublishSegmentRequest) {
 	seg.Crc, seg.Bytes, seg.RowSum = r.Crc, r.Bytes, r.RowSum
 	seg.HasTime, seg.MinTime, seg.MaxTime = r.HasTime, r.MinTime, r.MaxTime

@@ -1,6 +1,9 @@
 package format
 
 import (
+	"io"
+
+	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -175,4 +178,45 @@ func (f *Footer) readProperties(r *reader) {
 			}
 		}
 	}
+}
+
+// maxFooterBytes guards against a corrupt footer length.
+const maxFooterBytes = 256 << 20
+
+// LoadFooter reads and verifies the footer of a segment file of size bytes. It returns the errors of r unchanged.
+func LoadFooter(r io.ReaderAt, size int64) (*Footer, error) {
+	if size < HeaderBytes+TrailerBytes {
+		return nil, segment.Corruptf("invalid file size of %d bytes", size)
+	}
+	read := func(off, n int64) ([]byte, error) {
+		b := make([]byte, n)
+		_, err := r.ReadAt(b, off)
+		return b, err
+	}
+	head, err := read(0, HeaderBytes)
+	if err != nil {
+		return nil, err
+	}
+	if err := CheckHeader(head); err != nil {
+		return nil, err
+	}
+	tail, err := read(size-TrailerBytes, TrailerBytes)
+	if err != nil {
+		return nil, err
+	}
+	t, err := ReadTrailer(tail, uint64(size))
+	if err != nil {
+		return nil, err
+	}
+	if t.FooterLength > maxFooterBytes {
+		return nil, segment.Corruptf("invalid footer size of %d bytes", t.FooterLength)
+	}
+	footer, err := read(int64(t.FooterOffset), int64(t.FooterLength))
+	if err != nil {
+		return nil, err
+	}
+	if crc32c.Sum(footer) != t.FooterCRC {
+		return nil, segment.Corruptf("footer checksum mismatch")
+	}
+	return ReadFooter(footer, t.FooterOffset)
 }

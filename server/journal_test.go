@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -308,6 +309,39 @@ func TestUnreadableJournal(t *testing.T) {
 		c.awaitEvents(150)
 		c.stream.Trim(0, 150)
 		restart(10*time.Second, 30*time.Second)
+		c.awaitEvents(150)
+	})
+}
+
+// failedDiskFS cannot list directories once fault fails.
+type failedDiskFS struct {
+	vfs.FS
+	fault func(isSync bool) error
+}
+
+func (f failedDiskFS) List(dir string) ([]string, error) {
+	if err := f.fault(false); err != nil {
+		return nil, err
+	}
+	return f.FS.List(dir)
+}
+
+// A server whose disk has failed as a whole consumes into memory, without waiting for the journal of each new segment.
+func TestFailedDiskDoesNotDelayIngestion(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c, failsAt := newCluster(t, 1, 100, ""), time.Now().Add(time.Minute)
+		fault := func(bool) error {
+			if time.Now().After(failsAt) {
+				return syscall.EIO
+			}
+			return nil
+		}
+		c.srv.Close()
+		c.fs, c.monitor = failedDiskFS{vfs.OS, fault}, disk.StartMonitor(disk.Config{Dir: t.TempDir(), Fault: fault, Log: quiet()})
+		t.Cleanup(c.monitor.Close)
+		c.start()
+		time.Sleep(2 * time.Minute)
+		c.add(0, 0, 150)
 		c.awaitEvents(150)
 	})
 }

@@ -42,7 +42,8 @@ func (s *Service) OpenJournal(seg *pb.Segment, cfg mutable.Config, end []byte) (
 	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
 	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(end))
 	if errors.Is(err, journal.ErrUnreadable) {
-		if since, _ := s.unreadable.LoadOrStore(seg.Name, start); start.Sub(since.(time.Time)) < salvageAfter {
+		// If the disk cannot be written either, it has failed as a whole, and every new segment would wait in vain.
+		if since, _ := s.unreadable.LoadOrStore(seg.Name, start); start.Sub(since.(time.Time)) < salvageAfter && s.env.Disk.Err() == nil {
 			return nil, nil, res, err
 		}
 		j, live, res, err = journal.Salvage(s.env.FS, dir, cfg, string(end))

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -32,4 +33,21 @@ func TestLargeCommandsCompactTheLog(t *testing.T) {
 			t.Error("the state is incomplete after the restart")
 		}
 	})
+}
+
+// This test needs the real clock, because applying a command takes no virtual time.
+func TestSlowCommandsAreNotReplayed(t *testing.T) {
+	n := open(t, Config{ID: "a", Dir: t.TempDir()})
+	lead(t, n)
+	n.fsm.replayLimit.Store(1)
+	set(t, n, "slow")
+	testutil.Eventually(t, func() error {
+		if s := n.Stats(); s.SnapshotIndex == 0 || n.fsm.replayLimit.Load() < int64(minReplayLimit) {
+			return fmt.Errorf("no snapshot was taken: %+v", s)
+		}
+		return nil
+	})
+	if first, err := n.logs.FirstIndex(); first != 1 || err != nil {
+		t.Errorf("the log starts at entry %d (error: %v), although followers and the archive may need all of it", first, err)
+	}
 }

@@ -40,15 +40,21 @@ type fsm struct {
 	compactBytes  int // see Config.CompactBytes
 	uncompacted   int // bytes of the commands applied since a compaction was last due
 	compactionDue chan struct{}
+
+	replayTime  time.Duration // of the commands applied since a snapshot was last taken or due
+	replayLimit atomic.Int64  // the replayTime at which a snapshot is due
+	snapshotDue chan struct{}
 }
 
 var _ raft.FSM = (*fsm)(nil)
 
 func newFSM(log *slog.Logger) *fsm {
-	return &fsm{
+	f := &fsm{
 		log: newSlog(log), st: state.New(), changed: make(chan struct{}),
-		compactBytes: defaultCompactBytes, compactionDue: make(chan struct{}, 1),
+		compactBytes: defaultCompactBytes, compactionDue: make(chan struct{}, 1), snapshotDue: make(chan struct{}, 1),
 	}
+	f.replayLimit.Store(int64(minReplayLimit))
+	return f
 }
 
 func (f *fsm) state() *state.State {
@@ -81,6 +87,7 @@ func (f *fsm) Apply(l *raft.Log) any {
 	next, res := f.st.ApplyEntry(l.Index, cmd)
 	f.step(next, func(r *changeRing) { r.add(l.Index, res.Changes, res.Before, next.NumSegments()) })
 	f.countBytes(len(l.Data))
+	f.countTime(time.Since(now))
 	return res
 }
 

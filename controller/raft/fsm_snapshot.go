@@ -18,6 +18,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if err := f.halted(); err != nil {
 		return nil, err
 	}
+	f.replayTime = 0
 	return snapshot{f.state(), f}, nil
 }
 

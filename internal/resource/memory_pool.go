@@ -41,11 +41,12 @@ type Pool struct {
 	reclaimTimeout time.Duration
 
 	caches cacheSet
+	turns  KeyedSlots // see AwaitTurn
 }
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int64) *Pool {
-	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second}
+	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second, turns: KeyedSlots{PerKey: 1}}
 	p.freed.Store(new(make(chan struct{})))
 	return p
 }
@@ -108,6 +109,12 @@ func (p *Pool) Hold(done <-chan struct{}, n int64) (release func()) {
 		p.release(n)
 		p.forced.Add(-forced)
 	}
+}
+
+// AwaitTurn admits one caller at a time, in FIFO order. It is for background work that outgrows its Hold, and that
+// ends without waiting for other work. If ctx ends first, AwaitTurn returns its cause.
+func (p *Pool) AwaitTurn(ctx context.Context) (release func(), err error) {
+	return p.turns.Acquire(ctx, "", 1)
 }
 
 // Size returns the bytes of the pool.

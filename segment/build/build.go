@@ -43,6 +43,7 @@ type Config struct {
 	//
 	// A sealed segment must be built whatever its Footprint is, so the pool's size also limits each column. A
 	// text or JSON index that would not fit is omitted, and strings that would not fit keep their dictionary.
+	// The builds that share a pool take turns with large text and JSON indexes.
 	Memory *resource.Pool
 	// OmitStarTrees builds the file without the table's star-trees. Queries then scan its rows.
 	OmitStarTrees bool
@@ -124,8 +125,10 @@ func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Co
 	if err != nil {
 		return Result{}, err
 	}
+	awaitTurn := func() (func(), error) { return cfg.Memory.AwaitTurn(ctx) }
 	for i := range plans {
-		plans[i].yielder, plans[i].stop, plans[i].maxBytes = cfg.Yield, ctx.Err, maxColumnBytes(cfg.Memory)
+		plans[i].yielder, plans[i].stop = cfg.Yield, ctx.Err
+		plans[i].maxBytes, plans[i].awaitTurn = maxColumnBytes(cfg.Memory), awaitTurn
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {

@@ -46,7 +46,9 @@ func (e *encodedColumn) json(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewJSONBuilder(*p.json)
-	b.MaxBytes, b.Stop = p.maxBytes, p.stop
+	stop, done := p.limitIndex(b.Bytes)
+	defer done()
+	b.MaxBytes, b.Stop = p.maxBytes, stop
 	err := addDocuments(b, d)
 	if errors.Is(err, index.ErrIndexTooLarge) {
 		return nil

@@ -30,7 +30,8 @@ type plan struct {
 	chunkBytes    int        // chunk size of the chunked encoding; 0 for the default
 	indexedPaths  [][]string // JSON paths to index in a jsonb column
 	text          bool
-	maxBytes      int64 // the memory that the column's optional parts may take (see Config.Memory); 0 for no limit
+	maxBytes      int64                              // the memory that the column's optional parts may take (see Config.Memory); 0 for no limit
+	awaitTurn     func() (release func(), err error) // see limitIndex; set if maxBytes is
 	geo           bool
 	geoLevel      int                       // S2 cell level
 	vector        *schema.VectorIndexConfig // options of the vector index, or nil if there is none

@@ -15,7 +15,9 @@ func (e *encodedColumn) text(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewTextBuilder()
-	b.MaxBytes, b.Stop = p.maxBytes, p.stop
+	stop, done := p.limitIndex(b.Bytes)
+	defer done()
+	b.MaxBytes, b.Stop = p.maxBytes, stop
 	nulls := d.nullBits()
 	var words [][]uint32
 	if d.dict != nil {

@@ -42,6 +42,9 @@ type builderLimits struct {
 
 func (m *builderLimits) add(n int) { m.bytes += int64(n) }
 
+// Bytes returns the estimated peak memory of the index so far.
+func (m *builderLimits) Bytes() int64 { return m.bytes }
+
 func (m *builderLimits) stopped() error {
 	if m.Stop == nil {
 		return nil

@@ -279,6 +279,56 @@ func TestReaderReportsAStall(t *testing.T) {
 	})
 }
 
+func TestAbandonedDownloadsAreLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const count, size, cached = 10, 1 << 20, 2
+		f, data := newFixture(t, 0, nil), strings.Repeat("x", size)
+		var blocks []*pb.WriteBlock
+		for range count {
+			blocks = append(blocks, f.add(1, data))
+		}
+		f.await(blocks...)
+		small := f.add(1, "small")
+		f.await(small)
+		var gets atomic.Int32
+		r := blockstore.NewReader(objstore.WithHooks(f.store, objstore.Hooks{Before: func(_ context.Context, op objstore.Op, _ string) error {
+			if op == objstore.OpGetRange {
+				gets.Add(1)
+				time.Sleep(time.Second)
+			}
+			return nil
+		}}), nil)
+		defer r.Close()
+		r.SetCapacity(cached * size)
+		read := func(b *pb.WriteBlock, patience time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			_, err := r.Read(ctx, b)
+			return err
+		}
+
+		for _, b := range blocks {
+			_ = read(b, time.Millisecond) // gives up
+		}
+		if n := gets.Load(); n != cached+1 {
+			t.Errorf("%d downloads run for nobody, want %d", n, cached+1)
+		}
+		if err := read(small, time.Millisecond); err != nil {
+			t.Errorf("a small block had to wait: %v", err)
+		}
+		// A caller that keeps trying gets its block with one download, and the abandoned ones make room for it.
+		start := time.Now()
+		for read(blocks[count-1], 300*time.Millisecond) != nil {
+			if time.Since(start) > 5*time.Second {
+				t.Fatal("the block never arrived")
+			}
+		}
+		if n := gets.Load(); n != cached+2 {
+			t.Errorf("got %d downloads, want %d", n, cached+2)
+		}
+	})
+}
+
 func TestNoUploadToAnotherStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)

@@ -47,7 +47,7 @@ type Reader struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu      sync.Mutex // guards the fields below, and the fields size and read of each fetch
+	mu      sync.Mutex // guards the fields below, and the fields size, read and waiters of each fetch
 	fetches map[extent]*fetch
 	read    []*fetch // the fetches that have been read, which are evicted first, oldest first
 	// cached is the total size of fetches, and unread is the part that has not been read.
@@ -74,8 +74,9 @@ func extentOf(at *pb.BlockLocation) extent {
 // fetch is a running or finished download.
 type fetch struct {
 	extent
-	size uint64 // a lower bound until the download has finished
-	read bool
+	size    uint64 // a lower bound until the download has finished
+	read    bool
+	waiters int // the callers that are about to read the result
 
 	done chan struct{} // closed when the fields below are set
 	data []byte
@@ -168,13 +169,13 @@ func (r *Reader) readStored(ctx context.Context, at *pb.BlockLocation) ([]byte, 
 	if !isValid(at) {
 		return nil, fmt.Errorf("%w: the block has no valid location", ErrDamaged)
 	}
-	r.mu.Lock()
-	f := r.start(at)
-	r.mu.Unlock()
-	select {
-	case <-f.done:
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	f, err := r.join(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	defer r.leave(f)
+	if err := f.wait(ctx); err != nil {
+		return nil, err
 	}
 	stored, err := f.block(at)
 	r.mu.Lock()
@@ -188,6 +189,61 @@ func (r *Reader) readStored(ctx context.Context, at *pb.BlockLocation) ([]byte, 
 		r.shrink()
 	}
 	return stored, err
+}
+
+// join returns the download that includes a block. The caller must call leave.
+//
+// A caller accounts for the memory of a large block only until it gives up, but the download continues. Before join starts
+// another large download, it therefore discards the unclaimed ones that exceed the cache, and waits if they are still running.
+func (r *Reader) join(ctx context.Context, at *pb.BlockLocation) (*fetch, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for e := extentOf(at); e.bytes > 0 && r.fetches[e] == nil; {
+		excess := r.excessFetch()
+		if excess == nil {
+			break
+		}
+		if excess.finished() {
+			r.evict(excess)
+			continue
+		}
+		r.mu.Unlock()
+		err := excess.wait(ctx)
+		r.mu.Lock()
+		if err != nil {
+			return nil, err
+		}
+	}
+	f := r.start(at)
+	f.waiters++
+	return f, nil
+}
+
+func (r *Reader) leave(f *fetch) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	f.waiters--
+}
+
+// excessFetch returns a download that nobody has read or waits for, preferably a finished one. It returns nil
+// if all such downloads fit in the cache. The caller holds mu.
+func (r *Reader) excessFetch() (excess *fetch) {
+	if r.unread <= r.capacity {
+		return nil
+	}
+	var unclaimed uint64
+	for _, f := range r.fetches {
+		if f.read || f.waiters > 0 {
+			continue
+		}
+		if unclaimed += f.size; excess == nil || f.finished() {
+			excess = f
+		}
+	}
+	if unclaimed <= r.capacity {
+		return nil
+	}
+	return excess
 }
 
 // SetCapacity changes the capacity of the cache, in bytes.
@@ -269,6 +325,15 @@ func (r *Reader) finish(f *fetch, err error) {
 			r.evict(f)
 		}
 	})
+}
+
+func (f *fetch) wait(ctx context.Context) error {
+	select {
+	case <-f.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 func (f *fetch) finished() bool {

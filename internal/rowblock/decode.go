@@ -247,16 +247,22 @@ func fixed[T any](r *reader, n, size int, of func([]byte) T) []T {
 	return out
 }
 
-// numbers reads n integers in frame-of-reference encoding.
-func numbers[T number](r *reader, n int) []T {
-	width := r.count(8)
+// packed reads n integers in frame-of-reference encoding. raw holds their offsets from low, in width bytes each.
+func (r *reader) packed(n int) (raw []byte, width int, low int64) {
+	width = r.count(8)
 	low, used := binary.Varint(r.data)
 	if used <= 0 || width != 0 && width != 1 && width != 2 && width != 4 && width != 8 {
 		r.fail("invalid header of an integer array")
-		return nil
+		return nil, 0, 0
 	}
 	r.data = r.data[used:]
-	raw, le := r.bytes(n*width), binary.LittleEndian
+	return r.bytes(n * width), width, low
+}
+
+// numbers reads and decodes n packed integers.
+func numbers[T number](r *reader, n int) []T {
+	raw, width, low := r.packed(n)
+	le := binary.LittleEndian
 	if r.err != nil {
 		return nil
 	}

@@ -198,3 +198,31 @@ func TestDecodeWithin(t *testing.T) {
 		}
 	}
 }
+
+func TestDecodedBytes(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	for _, n := range []int{0, 1, 5, 70, 300, 3000} {
+		data, err := Append(nil, randomBatch(r, n))
+		if err != nil {
+			t.Fatal(err)
+		}
+		cols, _, err := Decode(data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var want int64
+		for _, c := range cols {
+			want += 4 * int64(len(c.IDs))
+			for v := c.Values; v != nil; v = v.Elems {
+				want += int64(v.N)*valueBytes(v.Type) + int64(len(v.Data))
+			}
+		}
+		if got := DecodedBytes(data); got != want {
+			t.Errorf("%d rows: got %d bytes, want %d", n, got, want)
+		}
+		for range 1000 { // damage must not cause a panic
+			data[r.IntN(len(data))] = byte(r.Uint32())
+			DecodedBytes(data[:r.IntN(len(data)+1)])
+		}
+	}
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -224,11 +225,16 @@ func (u *Uncommitted) buildSegment(
 		if err != nil {
 			return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 		}
-		runs, n, err := dec.DecodeBlock(data[:max(len(data)-int(b.RejectedBytes), 0)])
+		data = data[:max(len(data)-int(b.RejectedBytes), 0)]
+		decoded := rowblock.DecodedBytes(data)
+		if err := reserve(2*int64(b.Bytes) + decoded); err != nil {
+			return nil, err
+		}
+		runs, n, err := dec.DecodeBlock(data)
 		if err != nil {
 			return nil, err
 		}
-		if err := reserve(2*int64(b.Bytes) + 2*plainBytes(runs)); err != nil {
+		if err := reserve(2*int64(b.Bytes) + 2*max(decoded, plainBytes(runs))); err != nil {
 			return nil, err
 		}
 		if err := r.live.AppendRuns(n, runs); err != nil {

@@ -3,6 +3,7 @@ package writelog
 import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/rowblock"
 )
 
 // A batch of a write partition has one record, which is a whole block as it was stored. The batch's offsets
@@ -20,7 +21,11 @@ func MayBeLarge(b *ingest.RawBatch) bool {
 }
 
 // MaxDecodedBytes estimates the size of the rows of b if each of them repeats all values of the block.
-func MaxDecodedBytes(b *ingest.RawBatch) int { return CountRows(b) * len(b.Records[0].Value) }
+// An array can be far larger than that.
+func MaxDecodedBytes(b *ingest.RawBatch) int {
+	block := b.Records[0].Value
+	return max(CountRows(b)*len(block), int(rowblock.DecodedBytes(block)))
+}
 
 // SplitAt divides a batch of a write partition before row n, which must not be the first.
 func SplitAt(b *ingest.RawBatch, n int) (first, second *ingest.RawBatch) {

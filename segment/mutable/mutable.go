@@ -116,8 +116,7 @@ func New(cfg Config) (*Segment, error) {
 		return nil, errors.New("cannot create a consuming segment: the table schema is missing")
 	}
 	s := &Segment{cfg: cfg, growth: new(segment.Identity), vectors: map[int]*growingVectors{}}
-	s.paths.bytes = new(atomic.Int64)
-	runtime.AddCleanup(s, func(bytes *atomic.Int64) { lazyIndexes.bytes.Add(-bytes.Load()) }, s.paths.bytes)
+	s.paths.bytes = lazyIndexes.newShare(s)
 	if s.cfg.TimeColumn == 0 {
 		s.cfg.TimeColumn = timeColumn(cfg.Table)
 	}

@@ -3,6 +3,7 @@ package mutable
 import (
 	"iter"
 	"slices"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
@@ -31,9 +32,10 @@ func (v *View) Position() Position {
 // original, and takes about as much memory. After an error the segment is unusable.
 func (s *Segment) Restore(blocks []*Block, open iter.Seq2[*Rows, Position]) error {
 	s.growScratch(segment.BlockRows)
+	indexBytes := lazyIndexes.newShare(s)
 	for _, b := range blocks {
 		for i, w := range s.cols {
-			if err := w.restore(b.parts[i], b.newDictValues[i], s.scratch); err != nil {
+			if err := w.restore(b.parts[i], b.newDictValues[i], s.scratch, indexBytes); err != nil {
 				return err
 			}
 		}
@@ -67,8 +69,8 @@ func (s *Segment) Restore(blocks []*Block, open iter.Seq2[*Rows, Position]) erro
 
 // restore appends the saved block p to the column. fresh holds the values that the block added to
 // the dictionary. restore chooses the next block's encoding as the original writer did, and builds
-// the inverted index if p lacks it, because the table config may have changed.
-func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) error {
+// the inverted index if p lacks it, because the table config may have changed. It adds the size of what it builds to indexBytes.
+func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32, indexBytes *atomic.Int64) error {
 	if err := w.restoreDictionary(p, fresh, scratch); err != nil {
 		return err
 	}
@@ -76,7 +78,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 	case p.ids == nil && w.raw == nil:
 		w.raw = w.newRaw()
 	case p.ids != nil && w.inverted:
-		w.reindex(p, scratch[:segment.BlockRows])
+		w.reindex(p, scratch[:segment.BlockRows], indexBytes)
 	}
 	w.addClosedBlock(p, int(p.countNulls(segment.BlockRows)))
 	w.chooseEncoding(p)
@@ -134,16 +136,26 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 
 // reindex adds the restored block p to the column's inverted index, unless the posting lists that
 // were saved with p can be used. ids is scratch space for one block of dictionary IDs.
-func (w *columnWriter) reindex(p *part, ids []uint32) {
+//
+// Saved blocks take no heap, so no limit has covered an index that was configured after they were written. If
+// lazyIndexes has no room, the column therefore goes without its index until the segment is sealed.
+func (w *columnWriter) reindex(p *part, ids []uint32, indexBytes *atomic.Int64) {
 	if w.chains == nil && p.post != nil {
 		return
 	}
-	p.ids.Read(0, ids)
-	if w.chains != nil {
-		w.chain(ids, 0, p.nulls)
+	if !lazyIndexes.haveRoom(0) {
+		w.inverted, w.chains = false, nil
 		return
 	}
-	p.held += w.index(p, ids)
+	before := p.held + w.chains.bytes()
+	if p.ids.Read(0, ids); w.chains != nil {
+		w.chain(ids, 0, p.nulls)
+	} else {
+		p.held += w.index(p, ids)
+	}
+	added := p.held + w.chains.bytes() - before
+	indexBytes.Add(added)
+	lazyIndexes.bytes.Add(added)
 }
 
 // Adopt replaces closed blocks, by block number, with equivalent file-backed ones. The heap copies

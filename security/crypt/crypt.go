@@ -193,8 +193,14 @@ type scratch struct {
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
+// maxPooledBytes limits the buffer that a scratch keeps. Small reads are too frequent for the pool ever to drop it.
+const maxPooledBytes = 16 << 20
+
 // buffer returns an n-byte buffer for ciphertext.
 func (s *scratch) buffer(n int64) []byte {
+	if n > maxPooledBytes {
+		return make([]byte, n)
+	}
 	if int64(cap(s.stored)) < n {
 		s.stored = make([]byte, max(n, batchChunks*(chunkBytes+recordOverhead)))
 	}

@@ -7,9 +7,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// DecodedBytes returns the size of the values that Decode returns for a block, without decoding it. The size of the block does not
-// bound it, because equal integers take no space, even if they are the elements of one long array. For a malformed
-// block, the result covers the columns before the error.
+// DecodedBytes returns the size of the values of a block, without decoding it. The size of the block does not bound it,
+// because equal integers take no space, even if they are the elements of one long array. A repeated string counts once.
+// A constant array counts for each row, because segments have no dictionaries of arrays. For a malformed block, the
+// result covers the columns before the error.
 func DecodedBytes(data []byte) int64 {
 	r := &reader{data: data, budget: math.MaxInt64}
 	r.bytes(1) // the version
@@ -24,7 +25,10 @@ func DecodedBytes(data []byte) int64 {
 		if distinct := r.count(MaxRows+1) - 1; distinct < 0 {
 			r.skipValues(t, n)
 		} else {
-			r.skipValues(t, distinct)
+			before := r.budget
+			if r.skipValues(t, distinct); t.Kind() == schema.KindList && n > 1 {
+				r.reserve(int64(n-1) * min(before-r.budget, math.MaxInt32))
+			}
 			r.skipValues(schema.Int32, n) // the IDs
 		}
 	}

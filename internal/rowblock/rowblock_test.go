@@ -213,8 +213,12 @@ func TestDecodedBytes(t *testing.T) {
 		var want int64
 		for _, c := range cols {
 			want += 4 * int64(len(c.IDs))
+			copies := int64(1)
+			if c.IDs != nil && c.Values.Kind() == schema.KindList {
+				copies = int64(n)
+			}
 			for v := c.Values; v != nil; v = v.Elems {
-				want += int64(v.N)*valueBytes(v.Type) + int64(len(v.Data))
+				want += copies * (int64(v.N)*valueBytes(v.Type) + int64(len(v.Data)))
 			}
 		}
 		if got := DecodedBytes(data); got != want {

@@ -329,6 +329,40 @@ func TestAbandonedDownloadsAreLimited(t *testing.T) {
 	})
 }
 
+// A read that waits for room continues once any abandoned download has finished, although the others hang.
+func TestHangingDownloadsDoNotHoldUpReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const hanging, size = 30, 256 << 10
+		f, data := newFixture(t, 0, nil), strings.Repeat("x", size)
+		var blocks []*pb.WriteBlock
+		for range hanging + 2 {
+			blocks = append(blocks, f.add(1, data))
+		}
+		f.await(blocks...)
+		var gets atomic.Int32
+		r := blockstore.NewReader(objstore.WithHooks(f.store, objstore.Hooks{Before: func(ctx context.Context, _ objstore.Op, _ string) error {
+			if gets.Add(1) <= hanging {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(time.Second)
+			return nil
+		}}), nil)
+		defer r.Close()
+		r.SetCapacity(hanging * size)
+		for _, b := range blocks[:hanging+1] {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
+			_, _ = r.Read(ctx, b) // gives up
+			cancel()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := r.Read(ctx, blocks[hanging+1]); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 func TestNoUploadToAnotherStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 0, nil)

@@ -56,6 +56,8 @@ type Reader struct {
 	running        int       // number of downloads in progress
 	stalledSince   time.Time // see Stalled; zero unless a download is running or the last one failed
 	failedAt       time.Time // when the last download failed; zero if it got an answer
+
+	finished chan struct{} // closed and replaced whenever a download finishes
 }
 
 // extent is a range of an object, or the whole object if bytes is 0.
@@ -86,7 +88,7 @@ type fetch struct {
 // NewReader returns a Reader, which the caller must close. keys is nil if the cluster does not
 // encrypt.
 func NewReader(store objstore.Store, keys *keyring.Ring) *Reader {
-	r := &Reader{store: store, keys: keys, capacity: CacheBytes, fetches: map[extent]*fetch{}}
+	r := &Reader{store: store, keys: keys, capacity: CacheBytes, fetches: map[extent]*fetch{}, finished: make(chan struct{})}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -174,7 +176,7 @@ func (r *Reader) readStored(ctx context.Context, at *pb.BlockLocation) ([]byte, 
 		return nil, err
 	}
 	defer r.leave(f)
-	if err := f.wait(ctx); err != nil {
+	if err := await(ctx, f.done); err != nil {
 		return nil, err
 	}
 	stored, err := f.block(at)
@@ -207,8 +209,9 @@ func (r *Reader) join(ctx context.Context, at *pb.BlockLocation) (*fetch, error)
 			r.evict(excess)
 			continue
 		}
+		finished := r.finished // any download can make room, and excess may hang
 		r.mu.Unlock()
-		err := excess.wait(ctx)
+		err := await(ctx, finished)
 		r.mu.Lock()
 		if err != nil {
 			return nil, err
@@ -305,6 +308,8 @@ func (r *Reader) finish(f *fetch, err error) {
 	defer r.mu.Unlock()
 	f.err = err
 	close(f.done)
+	close(r.finished)
+	r.finished = make(chan struct{})
 	r.failedAt = time.Now()
 	if r.running--; err == nil || errors.Is(err, objstore.ErrNotFound) {
 		r.failedAt = time.Time{}
@@ -327,9 +332,9 @@ func (r *Reader) finish(f *fetch, err error) {
 	})
 }
 
-func (f *fetch) wait(ctx context.Context) error {
+func await(ctx context.Context, done <-chan struct{}) error {
 	select {
-	case <-f.done:
+	case <-done:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()

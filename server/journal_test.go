@@ -345,3 +345,26 @@ func TestFailedDiskDoesNotDelayIngestion(t *testing.T) {
 		c.awaitEvents(150)
 	})
 }
+
+// A disk that is full or stalled still has its files, so a read error at that time is no reason to delete them.
+func TestUnreadableJournalOnFullDisk(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 150)
+		c.awaitEvents(150)
+		c.srv.Close()
+		c.stream.Trim(0, 150)
+		until := time.Now().Add(10 * time.Second)
+		full := func(isSync bool) error {
+			if isSync && time.Now().Before(until) {
+				return syscall.ENOSPC
+			}
+			return nil
+		}
+		c.fs, c.monitor = unreadableRowsFS{vfs.OS, until}, disk.StartMonitor(disk.Config{Dir: t.TempDir(), Fault: full, Log: quiet()})
+		t.Cleanup(c.monitor.Close)
+		c.start()
+		time.Sleep(30 * time.Second)
+		c.awaitEvents(150)
+	})
+}

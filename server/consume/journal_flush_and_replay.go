@@ -42,8 +42,7 @@ func (s *Service) OpenJournal(seg *pb.Segment, cfg mutable.Config, end []byte) (
 	start, dir := time.Now(), s.env.JournalDir(seg.TableId, seg.Name)
 	j, live, res, err := journal.Open(s.env.FS, dir, cfg, string(end))
 	if errors.Is(err, journal.ErrUnreadable) {
-		// If the disk cannot be written either, it has failed as a whole, and every new segment would wait in vain.
-		if since, _ := s.unreadable.LoadOrStore(seg.Name, start); start.Sub(since.(time.Time)) < salvageAfter && s.env.Disk.Err() == nil {
+		if since, _ := s.unreadable.LoadOrStore(seg.Name, start); start.Sub(since.(time.Time)) < salvageAfter && !s.diskHasFailed(dir) {
 			return nil, nil, res, err
 		}
 		j, live, res, err = journal.Salvage(s.env.FS, dir, cfg, string(end))
@@ -59,6 +58,16 @@ func (s *Service) OpenJournal(seg *pb.Segment, cfg mutable.Config, end []byte) (
 		s.env.Log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	}
 	return j, live, res, nil
+}
+
+// diskHasFailed reports whether the disk can neither be written nor list dir, so that every new segment would wait for its
+// journal in vain. A write error alone does not show that, because a full or stalled disk still has its files.
+func (s *Service) diskHasFailed(dir string) bool {
+	if s.env.Disk.Err() == nil {
+		return false
+	}
+	_, err := s.env.FS.List(dir)
+	return err != nil
 }
 
 // restoreNote restores the consumer state from the journalNote that was recovered with the journal.

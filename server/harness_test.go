@@ -299,6 +299,8 @@ func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 	t.Helper()
 	c := newController(t, partitions)
 	c.start()
+	// A segment that is opened first has no replica until the next rebalance, and then one that is not yet serving.
+	eventually(t, "the server has registered", func() bool { return c.ctl.State().Instance(c.id) != nil })
 	c.makeTable(1, rows, more)
 	return c
 }

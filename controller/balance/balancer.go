@@ -218,11 +218,13 @@ func (bal *Balancer) repair(st *state.State, c *assign.Cluster, now time.Time, b
 		if w == nil {
 			continue
 		}
-		lost := st.NumUnassigned(tab.Id) > 0 || w.short
+		unassigned := st.NumUnassigned(tab.Id) > 0
+		lost := unassigned || w.short
 		for _, id := range gone {
 			lost = lost || st.Held(tab.Id, id) != (state.Held{})
 		}
-		if lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
+		// If the last check placed every replica, a segment without one is new, and need not wait for a retry.
+		if unassigned && !w.short || lost && (w.health != health || now.Sub(w.tried) >= retryInterval) {
 			urgent = append(urgent, tab)
 		} else if !w.checked || w.health != health || now.Sub(w.tried) >= recheckPeriod {
 			// Look for missing replicas, because a segment that was created while servers were

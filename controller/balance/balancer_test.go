@@ -52,6 +52,30 @@ func TestRepairAfterBriefOutage(t *testing.T) {
 	}
 }
 
+// The leader chooses a new segment's servers before it appends the command. If the first server registers in between,
+// the segment arrives without a replica after the balancer has already seen that server.
+func TestRepairOfSegmentPlacedOnNoServer(t *testing.T) {
+	s := newSim(t, 1)
+	s.createTable("t", 1, 1)
+	reconcile := func() {
+		for _, cmd := range s.bal.Reconcile(s.st, s.health(), simLimits, s.now) {
+			s.apply(cmd)
+		}
+	}
+	reconcile()
+	tab := s.st.TableByName("t")
+	s.apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
+		Request: &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: []*pb.Partition{{Id: 1}}},
+	}}})
+	if n := s.st.NumUnassigned(tab.Id); n != 1 {
+		t.Fatalf("%d segments have no replica, want the new one", n)
+	}
+	reconcile()
+	if s.st.NumUnassigned(tab.Id) != 0 {
+		t.Error("the next pass did not give the segment a replica")
+	}
+}
+
 // newSim returns a cluster of reliable servers without tables.
 func newSim(t *testing.T, servers int) *sim {
 	s := &sim{t: t, rnd: rand.New(rand.NewPCG(1, 1)), now: time.UnixMilli(1_700_000_000_000), st: state.New(), bal: NewBalancer(),

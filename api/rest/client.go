@@ -69,7 +69,7 @@ func (c *Client) Do(ctx context.Context, method, path string, body []byte, out a
 		return err
 	}
 	if res.StatusCode >= 300 {
-		return NewError(res.StatusCode, raw)
+		return c.responseError(req, res.StatusCode, raw)
 	}
 	if out == nil {
 		return nil
@@ -108,9 +108,21 @@ func (c *Client) Download(ctx context.Context, method, path string, out io.Write
 	defer res.Body.Close()
 	if res.StatusCode >= 300 {
 		raw, err := io.ReadAll(res.Body)
-		return errors.Join(NewError(res.StatusCode, raw), err)
+		return errors.Join(c.responseError(req, res.StatusCode, raw), err)
 	}
 	_, err = io.Copy(out, res.Body)
+	return err
+}
+
+// PasswordHint tells the user of a command how to supply a missing password.
+const PasswordHint = "set ALLUVIUM_ADMIN_PASSWORD or pass --password"
+
+// responseError returns the error for a response to req, with a hint if req lacked credentials.
+func (c *Client) responseError(req *http.Request, status int, body []byte) *Error {
+	err := NewError(status, body)
+	if status == http.StatusUnauthorized && !c.External && req.Header.Get("Authorization") == "" {
+		err.Text += "; " + PasswordHint
+	}
 	return err
 }
 

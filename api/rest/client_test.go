@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -62,6 +63,19 @@ func TestAuthorization(t *testing.T) {
 	check(&rest.Client{Credentials: &rest.Credentials{Token: "t"}, Password: "explicit"}, "explicit")
 	check(&rest.Client{External: true}, "")
 	check(&rest.Client{External: true, Authorization: "Bearer pinot"}, "Bearer pinot")
+}
+
+func TestMissingPasswordHint(t *testing.T) {
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD_FILE", "")
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", "")
+	address := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) })
+	for c, want := range map[*rest.Client]bool{{}: true, {Password: "wrong"}: false, {External: true}: false} {
+		c.Address = address
+		err := c.Do(t.Context(), "GET", "/", nil, nil)
+		if !rest.HasStatus(err, http.StatusUnauthorized) || strings.Contains(err.Error(), rest.PasswordHint) != want {
+			t.Errorf("%+v: got %v, want a hint: %v", c, err, want)
+		}
+	}
 }
 
 func TestRequests(t *testing.T) {

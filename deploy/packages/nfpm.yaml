@@ -12,7 +12,7 @@ recommends: [ca-certificates]
 rpm:
   buildhost: reproducible
 scripts:
-  postinstall: deploy/packages/reload.sh
+  postinstall: deploy/packages/install.sh
   preremove: deploy/packages/stop.sh
   postremove: deploy/packages/reload.sh
 contents:

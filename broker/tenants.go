@@ -21,11 +21,12 @@ const missingWait = time.Second
 
 // latestIndexFetcher fetches the controllers' latest Raft log index. Concurrent callers share
 // requests, but a caller only accepts the result of a request that started after its own call. The
-// index therefore covers everything that was committed before the call.
+// index therefore covers everything that was committed before the call. A failure is not shared, because
+// it depends on the deadline of the caller that sent the request.
 type latestIndexFetcher struct {
 	lock  chan struct{} // cancelable mutex that guards the fields below
-	began time.Time     // when the most recent LatestIndex RPC started
-	index uint64        // Raft log index returned by the most recent RPC; 0 if it failed
+	began time.Time     // when the last successful LatestIndex RPC started
+	index uint64        // Raft log index that it returned
 }
 
 func newLatestIndexFetcher() *latestIndexFetcher {
@@ -45,17 +46,12 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	if l.began.After(came) {
 		return l.index
 	}
-	l.began = time.Now()
+	began := time.Now()
 	index, err := c.LatestIndex(ctx)
 	if err != nil {
-		index = 0
+		return 0
 	}
-	if ctx.Err() != nil {
-		// This caller's context ended during the RPC. Make the waiting callers send their own RPC
-		// instead of reusing this result.
-		l.began = time.Time{}
-	}
-	l.index = index
+	l.began, l.index = began, index
 	return index
 }
 

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,26 +47,37 @@ func (scriptedController) Watch(ctx context.Context, _ *pb.WatchRequest, f func(
 
 func (scriptedController) LatestIndex(context.Context) (uint64, error) { return 7, nil }
 
-// cancelingController cancels the caller's context before it responds.
-type cancelingController struct {
+// flakyController fails its first call. Every call takes a millisecond.
+type flakyController struct {
 	api.Controller
-	leave context.CancelFunc
+	calls atomic.Int64
 }
 
-func (c cancelingController) LatestIndex(ctx context.Context) (uint64, error) {
-	c.leave()
-	return 0, ctx.Err()
-}
-
-// A canceled request must not be shared with the callers that wait for it.
-func TestCanceledIndexRequestIsNotShared(t *testing.T) {
-	l := newLatestIndexFetcher()
-	came := time.Now()
-	ctx, cancel := context.WithCancel(t.Context())
-	l.get(ctx, cancelingController{leave: cancel})
-	if l.began.After(came) {
-		t.Error("the canceled request would be shared with waiters")
+func (c *flakyController) LatestIndex(context.Context) (uint64, error) {
+	time.Sleep(time.Millisecond)
+	if c.calls.Add(1) == 1 {
+		return 0, api.ErrUnavailable
 	}
+	return 7, nil
+}
+
+// A request can fail because of its caller's deadline, even before that caller's context has ended. The callers
+// that have waited for it may have more time, so they share only a success.
+func TestFailedIndexRequestIsNotShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, c := newLatestIndexFetcher(), &flakyController{}
+		l.lock <- struct{}{}
+		indexes := make(chan uint64)
+		for range 3 {
+			go func() { indexes <- l.get(t.Context(), c) }()
+		}
+		time.Sleep(time.Millisecond)
+		<-l.lock
+		got := []uint64{<-indexes, <-indexes, <-indexes}
+		if slices.Sort(got); !slices.Equal(got, []uint64{0, 7, 7}) || c.calls.Load() != 2 {
+			t.Errorf("got indexes %v from %d requests, want [0 7 7] from 2", got, c.calls.Load())
+		}
+	})
 }
 
 // silentController never responds.

@@ -35,8 +35,11 @@ const (
 	watchGrace = 1250 * time.Millisecond
 	// attemptTimeout bounds one attempt at one controller.
 	attemptTimeout = 5 * time.Second
-	minBackoff     = 20 * time.Millisecond
-	maxBackoff     = time.Second
+	// minFailoverWait is how long a call must have waited for its timeout to count against the controller. A
+	// caller may have had almost no time left, and each failover also interrupts the cluster state watch.
+	minFailoverWait = 200 * time.Millisecond
+	minBackoff      = 20 * time.Millisecond
+	maxBackoff      = time.Second
 	// MaxMessageBytes limits the size of one gRPC message between the processes of a cluster.
 	MaxMessageBytes = 64 << 20
 )
@@ -172,6 +175,7 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
 	for retried := false; ; retried = true {
 		client, n := c.pick()
+		began := time.Now()
 		res, err := attempt(ctx, client, f)
 		if retried && errors.Is(err, &Error{Code: http.StatusInsufficientStorage}) {
 			// A controller checks limits before it proposes a command, so it can reject a retry
@@ -179,7 +183,9 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 			return res, Errorf(http.StatusServiceUnavailable, "an earlier attempt may take effect, but its retry was rejected: %v", err)
 		}
 		if status.Code(err) == codes.DeadlineExceeded {
-			c.failOver(n) // so that the next call does not time out on the same controller
+			if time.Since(began) >= minFailoverWait {
+				c.failOver(n) // so that the next call does not time out on the same controller
+			}
 			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil && !servedLocally(res) {
@@ -195,14 +201,22 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 	}
 }
 
+// attempt calls f once. It returns ErrUnavailable if the attempt has timed out but ctx has time left.
 func attempt[R any](ctx context.Context, client pb.ControllerClient, f func(context.Context, pb.ControllerClient) (R, error)) (R, error) {
 	actx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	res, err := f(actx, client)
-	if err != nil && actx.Err() != nil && ctx.Err() == nil {
+	if err != nil && (actx.Err() != nil || status.Code(err) == codes.DeadlineExceeded) && !hasEnded(ctx) {
 		return res, ErrUnavailable
 	}
 	return res, FromStatus(err)
+}
+
+// hasEnded reports whether ctx is done or past its deadline. gRPC sends a deadline to the controller, which can
+// report that it has passed before the timer of ctx fires.
+func hasEnded(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && time.Until(deadline) <= 0
 }
 
 func retryable(ctx context.Context, err error) bool {

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -41,12 +43,15 @@ type Pool struct {
 	reclaimTimeout time.Duration
 
 	caches cacheSet
-	turns  KeyedSlots // see AwaitTurn
+
+	builds      *semaphore.Weighted // the budget of RunBuild, in bytes
+	urgentBuild *semaphore.Weighted // held by the one urgent build that exceeds the budget
 }
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int64) *Pool {
-	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second, turns: KeyedSlots{PerKey: 1}}
+	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second}
+	p.builds, p.urgentBuild = semaphore.NewWeighted(p.buildBudget()), semaphore.NewWeighted(1)
 	p.freed.Store(new(make(chan struct{})))
 	return p
 }
@@ -82,18 +87,18 @@ func (p *Pool) Track(ctx context.Context, user string, n int64, end func(error))
 	return a
 }
 
-// Hold takes n bytes for work that must not fail because of statements, such as a segment build, and
+// Hold takes n bytes for work that must not fail because of statements, and
 // returns a function that releases them. If the pool is exhausted, Hold cancels the largest statement.
 // It overdraws the pool if that frees nothing in time, or once done is closed.
 //
-// Callers limit their own concurrency. So that small statements can always run, all holds together
-// count for at most three quarters of the pool.
+// So that small statements can always run, all holds together count for at most three quarters of the pool.
+// Hold does not wait for other holds, so segment builds use RunBuild instead.
 func (p *Pool) Hold(done <-chan struct{}, n int64) (release func()) {
 	if p == nil {
 		return func() {}
 	}
 	p.mu.Lock()
-	n = min(n, p.size/4*3-p.held)
+	n = min(n, p.buildBudget()-p.held)
 	p.held += n
 	p.mu.Unlock()
 	var forced int64
@@ -109,12 +114,6 @@ func (p *Pool) Hold(done <-chan struct{}, n int64) (release func()) {
 		p.release(n)
 		p.forced.Add(-forced)
 	}
-}
-
-// AwaitTurn admits one caller at a time, in FIFO order. It is for background work that outgrows its Hold, and that
-// ends without waiting for other work. If ctx ends first, AwaitTurn returns its cause.
-func (p *Pool) AwaitTurn(ctx context.Context) (release func(), err error) {
-	return p.turns.Acquire(ctx, "", 1)
 }
 
 // Size returns the bytes of the pool.

@@ -7,6 +7,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -43,8 +44,10 @@ type Config struct {
 	//
 	// A sealed segment must be built whatever its Footprint is, so the pool's size also limits each column. A
 	// text or JSON index that would not fit is omitted, and strings that would not fit keep their dictionary.
-	// The builds that share a pool take turns with large text and JSON indexes.
 	Memory *resource.Pool
+	// Grow, if set, is called with the memory that the whole build needs, wherever that can exceed its Footprint.
+	// It is called very often, and an error aborts the build. Workers must be nil. See resource.Pool.RunBuild.
+	Grow func(bytes int64) error
 	// OmitStarTrees builds the file without the table's star-trees. Queries then scan its rows.
 	OmitStarTrees bool
 	// QueriedPaths get sub-columns before other JSON paths. A build from segments adds those of its inputs.
@@ -125,11 +128,6 @@ func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Co
 	if err != nil {
 		return Result{}, err
 	}
-	awaitTurn := func() (func(), error) { return cfg.Memory.AwaitTurn(ctx) }
-	for i := range plans {
-		plans[i].yielder, plans[i].stop = cfg.Yield, ctx.Err
-		plans[i].maxBytes, plans[i].awaitTurn = maxColumnBytes(cfg.Memory), awaitTurn
-	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {
 		return Result{}, err
@@ -140,6 +138,9 @@ func writeOnce(ctx context.Context, fsys vfs.FS, path string, src source, cfg Co
 		return Result{}, err
 	}
 	b := &builder{ctx: ctx, src: src, cfg: cfg, plans: plans, trees: trees, file: w, rows: src.rows()}
+	for i := range plans {
+		plans[i].yielder, plans[i].maxBytes, plans[i].grow = cfg.Yield, maxColumnBytes(cfg.Memory), b.grow
+	}
 	meta, err := b.run()
 	if err == nil {
 		err = w.finish()
@@ -183,6 +184,17 @@ type builder struct {
 	footer format.Footer
 	paths  int // the JSON paths of the columns written so far
 	bases  bases
+}
+
+// grow reports that the current column needs n bytes. It also fails once the build is canceled.
+func (b *builder) grow(n int64) error {
+	if err := b.ctx.Err(); err != nil || b.cfg.Grow == nil {
+		return err
+	}
+	if b.trees != nil {
+		n += min(b.trees.retainedBytes, cmp.Or(b.trees.maxRetainedBytes, b.trees.retainedBytes))
+	}
+	return b.cfg.Grow(RowBytes*int64(b.rows) + n)
 }
 
 // run writes all columns and the footer and returns the metadata.

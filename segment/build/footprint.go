@@ -2,6 +2,7 @@ package build
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,6 +204,14 @@ func (d *data) plainBytes() (size int64) {
 		}
 	}
 	return 4*int64(d.n) + int64(unit*float64(size))
+}
+
+// growWith returns the Stop function for the builder of an index on d whose memory is size(). A sample cannot bound that
+// memory, so the function reports it to Config.Grow.
+func (p *plan) growWith(d *data, size func() int64) func() error {
+	const copies = 3 // the other encodings have been discarded
+	held := copies * vectorBytes(cmp.Or(d.dict, d.values))
+	return func() error { return p.grow(held + size()) }
 }
 
 // maxSampleBytes limits the text in which sample counts words.

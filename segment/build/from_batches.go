@@ -45,6 +45,9 @@ func (b *Builder) SetRejected(rows uint64, first []segment.RowError) {
 	m.Rejected, m.Errors, b.cfg.Meta = rows, first, &m
 }
 
+// SetGrow replaces Config.Grow. The sizes that grow receives exclude MemoryBytes.
+func (b *Builder) SetGrow(grow func(bytes int64) error) { b.cfg.Grow = grow }
+
 // Rows returns the number of rows so far.
 func (b *Builder) Rows() int { return b.n }
 
@@ -79,7 +82,8 @@ func (b *Builder) Add(batch *column.Batch) error {
 // it, the rows are numbered consecutively.
 func (b *Builder) Number(seqs []int64) { b.seqs = append(b.seqs, seqs...) }
 
-// Write writes the rows as a segment, as Segment does. The Builder must not be used afterwards.
+// Write writes the rows as a segment, as Segment does. Afterwards, the only valid use of the Builder is
+// to repeat a Write that has failed.
 func (b *Builder) Write(ctx context.Context, fsys vfs.FS, path string) (Result, error) {
 	return write(ctx, fsys, path, builderSource{b}, b.cfg)
 }

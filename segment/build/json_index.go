@@ -46,9 +46,7 @@ func (e *encodedColumn) json(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewJSONBuilder(*p.json)
-	stop, done := p.limitIndex(b.Bytes)
-	defer done()
-	b.MaxBytes, b.Stop = p.maxBytes, stop
+	b.MaxBytes, b.Stop = p.maxBytes, p.growWith(d, b.Bytes)
 	err := addDocuments(b, d)
 	if errors.Is(err, index.ErrIndexTooLarge) {
 		return nil

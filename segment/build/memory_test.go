@@ -1,19 +1,28 @@
 package build
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"math/rand/v2"
 	"path/filepath"
 	"runtime"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/bloom"
+	"github.com/alluviumdb/alluvium/segment/indextype"
+	"github.com/alluviumdb/alluvium/segment/startree/treetest"
 )
 
 // memoryShape is a column whose build is measured. value appends row i.
@@ -76,6 +85,30 @@ func memoryShapes() []memoryShape {
 		}
 		v.Offsets, v.N = append(v.Offsets, uint32(v.Elems.N)), v.N+1
 	}
+	short := func(v *column.Vector, i int) {
+		v.Elems.Append(column.FloatValue(schema.Float32, 1))
+		v.Offsets, v.N = append(v.Offsets, uint32(v.Elems.N)), v.N+1
+	}
+	// Each element's record repeats the members beside the array.
+	nested := joined(`{"a": [`+strings.Repeat("1, ", 99)+`1], %s}`, 40, func(i, k int) string { return fmt.Sprintf(`"k%02d": %d`, k, i) })
+	misleading := func(v *column.Vector, i int) {
+		if i%2000 < 700 {
+			v.AppendString(strings.Repeat(" ", 400) + fmt.Sprint(i))
+		} else {
+			words(1<<30)(v, i)
+		}
+	}
+	point := func(repeats int) generator {
+		return func(v *column.Vector, i int) {
+			v.AppendBytes(geo.AppendPoint(nil, float64(i/repeats%1000)/10, float64(i/repeats/1000)/10, true))
+		}
+	}
+	flag := func(v *column.Vector, i int) { v.Append(column.BoolValue(i%3 == 0)) }
+	indexed := []string{"v"}
+	ranges := schema.IndexingConfig{Range: indexed}
+	filter := schema.IndexingConfig{Pruning: map[string]schema.IndexOptions{bloom.Type.Name: {"v": bloom.Options{FPP: 1e-9}}}}
+	cells := schema.IndexingConfig{Geo: map[string]schema.GeoIndexConfig{"v": {Resolutions: []int{15}}}}
+	hours := schema.IndexingConfig{Timestamps: map[string][]schema.Granularity{"v": {schema.GranularityHour}}}
 	var none schema.IndexingConfig
 	inverted, search := schema.IndexingConfig{Inverted: []string{"v"}}, schema.IndexingConfig{Text: []string{"v"}}
 	nearest := schema.IndexingConfig{Vector: map[string]schema.VectorIndexConfig{"v": {Distance: schema.DistanceCosine, Links: 256}}}
@@ -100,6 +133,23 @@ func memoryShapes() []memoryShape {
 		{"repeated jsonb", schema.JSONB, 4000, none, repeated},
 		{"json with a payload", schema.JSON, 4000, none, payload},
 		{"JSON index", schema.JSONB, 4000, paths, ids},
+		{"JSON index of long arrays", schema.JSONB, 400, paths, joined("[%s]", 1000, func(i, k int) string { return fmt.Sprint(i >> (k % 16) & 7) })},
+		{"JSON index of arrays beside scalars", schema.JSONB, 400, paths, nested},
+		{"text index after a misleading sample", schema.Text, 8000, search, misleading},
+		{"text index of long words", schema.Text, 3000, search, text(1000, 1)},
+		{"range index", schema.Float32, 250_000, ranges, func(v *column.Vector, i int) { v.Append(column.FloatValue(v.Type, float64(i*7919%250_007))) }},
+		{"range index of strings", schema.Text, 200_000, ranges, text(16, 1)},
+		{"precise Bloom filter", schema.Int32, 250_000, filter, number(1)},
+		{"FST index", schema.Text, 200_000, schema.IndexingConfig{FST: indexed}, text(16, 1)},
+		{"geo index", schema.Bytea, 200_000, cells, point(1)},
+		{"geo index of repeated points", schema.Bytea, 250_000, cells, point(10_000)},
+		{"timestamp index", schema.Timestamp, 250_000, hours, func(v *column.Vector, i int) { v.Append(column.IntValue(v.Type, int64(i*7919%250_007)<<32)) }},
+		{"indexed number arrays", schema.Int32.AsList(), 8000, inverted, array(number(1))},
+		{"indexed boolean arrays", schema.Bool.AsList(), 40_000, inverted, array(flag)},
+		{"arrays of empty strings", schema.Text.AsList(), 20_000, inverted, array(text(0, 1))},
+		{"short vectors", schema.Float32.AsList(), 10_000, nearest, short},
+		{"indexed JSON path", schema.JSONB, 100_000, schema.IndexingConfig{JSONPaths: map[string][]string{"v": {"$.k"}}},
+			joined("{%s}", 1, func(i, _ int) string { return fmt.Sprintf(`"k": %q`, randomText(i, 8)) })},
 	}
 }
 
@@ -124,7 +174,41 @@ func (m *heapMeter) sample() {
 	}
 }
 
-// TestBuildMemory compares the predicted memory of merges and loads with the heap. -v prints both.
+// watch also samples from another goroutine until stop is called, because index builders need not yield. Such a sample
+// excludes what was allocated during its collection, so bad timing can only make it too low.
+func (m *heapMeter) watch() (stop func()) {
+	done, peak := make(chan struct{}), make(chan int64)
+	go func() {
+		var most, skipUntil int64
+		for {
+			select {
+			case <-done:
+				peak <- most
+				return
+			case <-time.After(200 * time.Microsecond):
+			}
+			if before := testutil.AllocatedBytes(); before >= skipUntil {
+				live := testutil.LiveBytes() - m.base
+				most = max(most, live-(testutil.AllocatedBytes()-before))
+				skipUntil = before + most + most/10 - live
+			}
+		}
+	}()
+	return func() {
+		close(done)
+		m.peak = max(m.peak, <-peak)
+	}
+}
+
+func TestEveryIndexTypeHasMemoryShape(t *testing.T) {
+	for _, x := range indextype.All {
+		if !slices.ContainsFunc(memoryShapes(), func(s memoryShape) bool { return len(x.Columns(&s.indexing)) > 0 }) {
+			t.Errorf("TestBuildMemory has no shape with the %s; add one with its most expensive options", x.Title)
+		}
+	}
+}
+
+// TestBuildMemory compares the reserved memory of merges and loads with the heap. -v prints both.
 func TestBuildMemory(t *testing.T) {
 	testutil.Slow(t)
 	for _, shape := range memoryShapes() {
@@ -150,32 +234,87 @@ func TestBuildMemory(t *testing.T) {
 				}
 				inputs, total = append(inputs, MergeInput{Segment: seg}), total.Plus(size)
 			}
-			check := func(kind string, build func(path string, cfg Config) (predicted int64, err error)) {
+			check := func(kind string, build func(path string, cfg Config) (buffered, predicted int64, err error)) {
 				const fixedBytes = 4 << 20 // compressors and the file's buffer
 				m := newHeapMeter()
-				predicted, err := build(filepath.Join(t.TempDir(), "out"), Config{Table: def, Meta: &segment.Metadata{Streamed: true}, Yield: m.sample})
-				t.Logf("%s: the heap grew by %d kB; predicted %d kB", kind, m.peak>>10, predicted>>10)
-				if err != nil || m.peak > predicted+fixedBytes || m.peak < predicted/8 {
-					t.Errorf("%s: the prediction is wrong; error: %v", kind, err)
+				var grown int64
+				cfg := Config{Table: def, Meta: &segment.Metadata{Streamed: true}, Yield: m.sample, Grow: func(n int64) error {
+					grown = max(grown, n)
+					return nil
+				}}
+				stop := m.watch()
+				buffered, predicted, err := build(filepath.Join(t.TempDir(), "out"), cfg)
+				stop()
+				reserved := max(predicted, buffered+grown)
+				t.Logf("%s: the heap grew by %d kB; predicted %d kB, reserved %d kB", kind, m.peak>>10, predicted>>10, reserved>>10)
+				if err != nil || m.peak > reserved+fixedBytes || m.peak < reserved/8 {
+					t.Errorf("%s: the reservation is wrong; error: %v", kind, err)
 				}
 			}
-			check("merge", func(path string, cfg Config) (int64, error) {
-				_, err := Merge(ctx, vfs.OS, path, inputs, cfg)
-				return total.Bytes(), err
+			check("merge", func(path string, cfg Config) (buffered, predicted int64, err error) {
+				_, err = Merge(ctx, vfs.OS, path, inputs, cfg)
+				return 0, total.Bytes(), err
 			})
-			check("load", func(path string, cfg Config) (predicted int64, err error) {
+			check("load", func(path string, cfg Config) (buffered, predicted int64, err error) {
 				b, err := NewBuilder(cfg)
 				for i := 0; i < len(batches) && err == nil; i++ {
 					err = b.Add(batches[i])
-					predicted = b.PeakBytes()
+					buffered, predicted = b.MemoryBytes(), b.PeakBytes()
 				}
 				if err == nil {
 					_, err = b.Write(ctx, vfs.OS, path)
 				}
-				return predicted, err
+				return buffered, predicted, err
 			})
 			runtime.KeepAlive(batches)
 		})
+	}
+}
+
+// A build that Config.Grow has stopped must write the same file when it is repeated.
+func TestRefusedGrowth(t *testing.T) {
+	const rows = 2000
+	for name, indexing := range map[string]schema.IndexingConfig{
+		"text":      {Text: []string{"s"}},
+		"JSON":      {JSON: map[string]schema.JSONIndexConfig{"s": {}}},
+		"star-tree": {DefaultStarTree: true},
+	} {
+		indexing.SortedColumn = "s"
+		b, err := NewBuilder(Config{Meta: &segment.Metadata{}, StarTrees: treetest.Compiler{}, Table: &schema.Table{
+			Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}},
+			Config: &schema.TableConfig{Indexing: indexing},
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		v := column.New(schema.Text, rows)
+		for i := range rows {
+			v.AppendString(strconv.Quote(randomText(i/2, 8)))
+		}
+		if err := b.Add(&column.Batch{N: rows, Cols: []*column.Vector{v}}); err != nil {
+			t.Fatal(err)
+		}
+		var most int64
+		refusal := errors.New("refused")
+		write := func(limit int64) (Result, error) {
+			b.SetGrow(func(n int64) error {
+				if most = max(most, n); n > limit {
+					return refusal
+				}
+				return nil
+			})
+			return b.Write(ctx, vfs.NewMem(), "out")
+		}
+		want, err := write(math.MaxInt64)
+		if err != nil || most <= RowBytes*rows {
+			t.Fatalf("%s: grew to %d bytes; error: %v", name, most, err)
+		}
+		if _, err := write(most - 1); !errors.Is(err, refusal) {
+			t.Errorf("%s: got %v after a refusal", name, err)
+		}
+		if got, err := write(most); err != nil || got.CRC != want.CRC {
+			t.Errorf("%s: the repeated build differs; error: %v", name, err)
+		}
 	}
 }
 

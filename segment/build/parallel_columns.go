@@ -74,6 +74,9 @@ func (b *builder) writeColumns() error {
 			return err
 		}
 		pending[i] = nil
+		if err := b.grow(0); err != nil { // the star-trees may have retained the column's IDs
+			return err
+		}
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // plan holds the encoding and index options of one column.
 type plan struct {
 	yielder
-	stop          func() error // fails once the build is canceled; may be nil
+	grow          func(bytes int64) error // builder.grow; nil for hidden columns, whose indexes have predictable sizes
 	field         *schema.Field
 	sorted        bool // true if the segment's rows are sorted by this column
 	inverted      bool
@@ -30,8 +30,7 @@ type plan struct {
 	chunkBytes    int        // chunk size of the chunked encoding; 0 for the default
 	indexedPaths  [][]string // JSON paths to index in a jsonb column
 	text          bool
-	maxBytes      int64                              // the memory that the column's optional parts may take (see Config.Memory); 0 for no limit
-	awaitTurn     func() (release func(), err error) // see limitIndex; set if maxBytes is
+	maxBytes      int64 // the memory that the column's optional parts may take (see Config.Memory); 0 for no limit
 	geo           bool
 	geoLevel      int                       // S2 cell level
 	vector        *schema.VectorIndexConfig // options of the vector index, or nil if there is none

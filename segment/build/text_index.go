@@ -15,9 +15,7 @@ func (e *encodedColumn) text(d *data, p *plan) error {
 		return nil
 	}
 	b := index.NewTextBuilder()
-	stop, done := p.limitIndex(b.Bytes)
-	defer done()
-	b.MaxBytes, b.Stop = p.maxBytes, stop
+	b.MaxBytes, b.Stop = p.maxBytes, p.growWith(d, b.Bytes)
 	nulls := d.nullBits()
 	var words [][]uint32
 	if d.dict != nil {

@@ -21,7 +21,7 @@ import (
 // far larger than its column.
 var ErrIndexTooLarge = errors.New("the index exceeds the size limit of the segment format")
 
-// These constants estimate the peak memory of a JSON or text index that is being built, in bytes. A term
+// These constants estimate the peak memory of a JSON or text index that is being built, in bytes. A JSON term
 // and a path also count with twice their length.
 const (
 	termBytes, pathBytes = 128, 256

@@ -324,6 +324,9 @@ type TextBuilder struct {
 	valid *roaring.Bitmap
 }
 
+// wordCopies is the memory for each byte of a distinct word. The FST of words that share little is larger than they are.
+const wordCopies = 6
+
 // NewTextBuilder returns a builder.
 func NewTextBuilder() *TextBuilder {
 	return &TextBuilder{words: map[string]uint32{}, valid: roaring.New()}
@@ -337,7 +340,7 @@ func (b *TextBuilder) Words(text []byte) []uint32 {
 		if !ok {
 			id = uint32(len(b.words))
 			b.words[string(w)] = id
-			b.add(termBytes + 2*len(w))
+			b.add(termBytes + wordCopies*len(w))
 		}
 		out = append(out, id)
 		return !b.exceeded()

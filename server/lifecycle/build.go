@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -70,11 +71,7 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	for _, p := range seg.QueriedPaths {
 		cfg.QueriedPaths = append(cfg.QueriedPaths, segment.QueriedPath{Column: p.ColumnId, Keys: p.Keys})
 	}
-	footprint, err := build.Measure(ctx, build.MergeInput{Segment: src}, build.Config{Table: table, Memory: s.env.Memory})
-	if err != nil {
-		return err
-	}
-	if err := s.writeFile(ctx, path, src, footprint, cfg); err != nil {
+	if err := s.writeSealed(ctx, path, src, cfg); err != nil {
 		return err
 	}
 	file, err := immutable.Open(s.env.FS, path, immutable.Options{Decrypted: s.decrypted.DecryptedMemory})
@@ -99,16 +96,40 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	return nil
 }
 
-// writeFile builds a file from src with memory from the process's pool.
-func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, footprint build.Footprint, cfg build.Config) error {
-	defer s.env.Memory.Hold(ctx.Done(), footprint.Bytes())()
-	cfg.TreeBudgets, cfg.Memory = &s.treeTime, s.env.Memory
-	res, err := build.Segment(ctx, s.env.FS, path, src, cfg)
-	if err == nil && res.WhyNoStarTrees != nil {
-		s.env.Log.Warn("segment built without its star-trees and live views; queries scan its rows instead",
-			"table", cfg.Table.Name, "segment", res.Metadata.Name, "reason", res.WhyNoStarTrees)
+// maxSealMemoryWait is how long a seal with costly indexes waits for the memory of other builds.
+const maxSealMemoryWait = 30 * time.Second
+
+// writeSealed builds the first file of a segment. Ingestion depends on that, so if other builds keep the memory,
+// it leaves the costly indexes to a later reindex.
+func (s *Service) writeSealed(ctx context.Context, path string, src segment.Segment, cfg build.Config) error {
+	footprint, err := build.Measure(ctx, build.MergeInput{Segment: src}, build.Config{Table: cfg.Table, Memory: s.env.Memory})
+	if err != nil {
+		return err
 	}
-	return err
+	plain := withoutCostlyIndexes(cfg.Table)
+	if plain == cfg.Table {
+		return s.writeFile(ctx, path, src, resource.Build{Bytes: footprint.Bytes(), Urgent: true}, cfg)
+	}
+	err = s.writeFile(ctx, path, src, resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(maxSealMemoryWait)}, cfg)
+	if !errors.Is(err, resource.ErrBuildDeadline) {
+		return err
+	}
+	s.env.Log.Warn("segment gets its costly indexes later", "table", cfg.Table.Name, "segment", cfg.Meta.Name, "reason", err)
+	cfg.Table = plain
+	return s.writeSealed(ctx, path, src, cfg)
+}
+
+// writeFile builds a file from src with memory from the process's pool.
+func (s *Service) writeFile(ctx context.Context, path string, src segment.Segment, memory resource.Build, cfg build.Config) error {
+	return s.env.Memory.RunBuild(ctx, memory, func(grow func(int64) error) error {
+		cfg.TreeBudgets, cfg.Memory, cfg.Grow = &s.treeTime, s.env.Memory, grow
+		res, err := build.Segment(ctx, s.env.FS, path, src, cfg)
+		if err == nil && res.WhyNoStarTrees != nil {
+			s.env.Log.Warn("segment built without its star-trees and live views; queries scan its rows instead",
+				"table", cfg.Table.Name, "segment", res.Metadata.Name, "reason", res.WhyNoStarTrees)
+		}
+		return err
+	})
 }
 
 // publish commits the checksum and statistics of a built file for all replicas. It does nothing if

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -190,7 +191,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		err = footprint.Check(s.env.Memory)
 	}
 	if err == nil {
-		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, footprint, build.Config{Table: def, StarTrees: trees})
+		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, resource.Build{Bytes: footprint.Bytes()}, build.Config{Table: def, StarTrees: trees})
 	}
 	if err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {

@@ -181,8 +181,11 @@ func (s *Service) defersIndexes(seg *pb.Segment) bool {
 }
 
 // withoutCostlyIndexes returns a copy of def without the indexes that can take far longer than encoding the rows. A file
-// that lacks them has an outdated layout, so each replica adds them by reindexing.
+// that lacks them has an outdated layout, so each replica adds them by reindexing. If def has none, the result is def itself.
 func withoutCostlyIndexes(def *schema.Table) *schema.Table {
+	if ix := &def.Config.Indexing; len(ix.Text)+len(ix.JSON)+len(ix.Vector)+len(ix.StarTrees) == 0 && !ix.DefaultStarTree {
+		return def
+	}
 	out := *def
 	out.Config = new(*def.Config)
 	ix := &out.Config.Indexing

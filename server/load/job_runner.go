@@ -55,14 +55,21 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 	// The table's transforms and star-trees have accounts of their own.
 	ctx, endScope := r.memory.WithScope(ctx, "")
 	defer endScope()
-	res, err := r.runJob(ctx, table, job, env, func(bytes int64) error {
+	reserve := func(bytes int64) error {
 		if held.Set(bytes) != nil {
 			// Cancel the job with a cause instead of returning the memory error, which would be
 			// reported as a problem with the input file.
 			cancel(errJobMemory)
 		}
 		return ctx.Err()
-	})
+	}
+	grow := func(bytes int64) error {
+		if bytes <= held.Held() {
+			return nil
+		}
+		return reserve(bytes)
+	}
+	res, err := r.runJob(ctx, table, job, env, reserve, grow)
 	// A decoder reports the shortage as an invalid record.
 	if errors.Is(err, resource.ErrScopeEvicted) || errors.Is(context.Cause(ctx), resource.ErrScopeEvicted) {
 		err = errJobMemory
@@ -71,7 +78,7 @@ func (r *JobRunner) Run(ctx context.Context, table *pb.Table, job remotebuild.Jo
 }
 
 func (r *JobRunner) runJob(
-	ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env, reserve func(int64) error,
+	ctx context.Context, table *pb.Table, job remotebuild.Job, env remotebuild.Env, reserve, grow func(int64) error,
 ) (remotebuild.Result, error) {
 	def, err := clusterstate.DecodeTable(table)
 	if err != nil {
@@ -87,7 +94,7 @@ func (r *JobRunner) runJob(
 			unused = append(unused, message)
 		}
 	}
-	load := Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Workers: 1, File: opt, reserve: reserve}
+	load := Options{Table: def, Dir: env.Dir, FS: env.FS, Load: job.Load, Name: job.Name, Workers: 1, File: opt, reserve: reserve, grow: grow}
 	if job.Name == "" {
 		load.buildMemory = r.memory.Size() / (maxUnnamedJobs + 1) // leaves one share to statements
 	}

@@ -3,7 +3,11 @@ package load
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -39,6 +43,31 @@ func TestJobsChargeMemory(t *testing.T) {
 	f("named", 1000, api.ErrUnavailable)
 }
 
+// The prediction of a text index misses what follows the sampled rows.
+func TestJobsChargeIndexes(t *testing.T) {
+	table := &pb.Table{
+		Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1,
+		Schema:     clusterstate.MustParseSchema(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"s","dataType":"STRING"}]}`),
+		ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","fieldConfigList":[{"name":"s","indexTypes":["TEXT"]}]}`),
+	}
+	rows := []byte(`{"s":"` + strings.Repeat(" ", 300_000) + `"}` + "\n" + `{"s":"`)
+	for i := range 100_000 {
+		rows = fmt.Appendf(rows, "%x ", i)
+	}
+	path := filepath.Join(t.TempDir(), "rows.json")
+	if err := os.WriteFile(path, append(rows, `"}`...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for size, want := range map[int64]error{12 << 20: api.ErrUnavailable, 64 << 20: nil} {
+		pool := resource.NewPool(size)
+		env := remotebuild.Env{Dir: t.TempDir(), Emit: func(context.Context, string, string, uint32) error { return nil }}
+		_, err := NewJobRunner(pool).Run(t.Context(), table, remotebuild.Job{Inputs: mustFind(t, path), Name: "named"}, env)
+		if !errors.Is(err, want) || pool.Used() != 0 {
+			t.Errorf("a pool of %d bytes: got %v, want %v; %d bytes remain reserved", size, err, want, pool.Used())
+		}
+	}
+}
+
 // A job keeps the files of a segment open together, so it must charge their footers.
 func TestJobsChargeFooters(t *testing.T) {
 	const files, minFooterBytes = 100, 4 << 10
@@ -47,6 +76,7 @@ func TestJobsChargeFooters(t *testing.T) {
 		peak = max(peak, int(bytes))
 		return nil
 	}}
+	opt.grow = opt.reserve
 	inputs := slices.Repeat(mustFind(t, ssbFile(t, 1)), files)
 	for _, opt.buildMemory = range []int64{0, files * minFooterBytes} {
 		got, emit := collect()

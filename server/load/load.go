@@ -51,6 +51,8 @@ type Options struct {
 	// reserve, if set, receives the memory that building the rows read so far will need, after each
 	// batch. An error aborts the load. It requires a single worker.
 	reserve func(bytes int64) error
+	// grow is like reserve, but never lowers the reservation. It is for build.Config.Grow, and is set if reserve is.
+	grow func(bytes int64) error
 	// buildMemory, if positive, ends a segment once building it needs that many bytes. The segments then
 	// depend on the machine, so the load cannot be resumed.
 	buildMemory int64

@@ -137,6 +137,7 @@ func (l *loader) unit(ctx context.Context, i int) error {
 	cfg.LargestColumn = src.largestColumn()
 	if l.opt.reserve != nil {
 		cfg.ColumnMemory = src.reserveColumn
+		cfg.Grow = func(bytes int64) error { return l.opt.grow(src.footerBytes + bytes) }
 	}
 	res, err := build.FromColumns(ctx, l.opt.FS, name, src, cfg)
 	if e := new(file.Error); errors.Is(err, errColumnTooLarge) || !l.opt.Strict && errors.Is(err, file.ErrMismatch) && errors.As(err, &e) && e.Row > 0 {
@@ -461,6 +462,10 @@ func (rl *rowLoader) flush(ctx context.Context, l *partitionWriter) error {
 		return err
 	}
 	b, name := l.b, rl.name(l)
+	if rl.l.opt.reserve != nil {
+		buffered, _ := rl.memory()
+		b.SetGrow(func(bytes int64) error { return rl.l.opt.grow(buffered + bytes) })
+	}
 	b.SetRejected(rl.rejected, rl.errors)
 	l.b, rl.rejected, rl.errors = nil, 0, nil
 	l.part++

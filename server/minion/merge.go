@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -45,45 +44,57 @@ func (w *Work) measure(ctx context.Context, input build.MergeInput, version uint
 	return size, err
 }
 
-// reserve waits until a build fits in memory beside other merges, and takes that memory from the
-// process's pool. Callers release it before they upload the result, because the deep store may hang.
-// release may be called more than once.
+// writeFunc builds a file with cfg. It may be called again after an error.
+type writeFunc func(cfg build.Config) (build.Result, error)
+
+// runMerge waits until a build fits in memory beside other merges, and then calls runBuild.
 //
 // A purge must be able to rewrite what a seal has built, so an index, which the build limits, never prevents it.
-func (w *Work) reserve(ctx context.Context, size build.Footprint, purging bool) (release func(), err error) {
+func (w *Work) runMerge(ctx context.Context, size build.Footprint, purging bool, cfg build.Config, write writeFunc) (build.Result, error) {
 	required := size
 	if purging {
 		required = size.WithoutIndexes()
 	}
 	if err := required.Check(w.m.cfg.Memory); err != nil {
-		return nil, err
+		return build.Result{}, err
 	}
 	share := min(size.Bytes(), mergeLimit())
 	if err := w.m.merging.Acquire(ctx, share); err != nil {
-		return nil, err
+		return build.Result{}, err
 	}
-	free := holdAfterStatements(ctx, w.m.cfg.Memory, size.Bytes(), time.Now().Add(maxStatementWait))
-	return sync.OnceFunc(func() {
-		free()
-		w.m.merging.Release(share)
-	}), nil
+	defer w.m.merging.Release(share)
+	return w.runBuild(ctx, size.Bytes(), time.Now().Add(maxStatementWait), cfg, write)
+}
+
+// runBuild calls write with n bytes from the process's pool, for which it awaits statements until deadline.
+// write must not upload the file, because the deep store may hang.
+func (w *Work) runBuild(ctx context.Context, n int64, deadline time.Time, cfg build.Config, write writeFunc) (res build.Result, err error) {
+	if err := awaitStatements(ctx, w.m.cfg.Memory, n, deadline); err != nil {
+		return res, err
+	}
+	err = w.m.cfg.Memory.RunBuild(ctx, resource.Build{Bytes: n}, func(grow func(int64) error) error {
+		cfg.Grow = grow
+		res, err = write(cfg)
+		return err
+	})
+	return res, err
 }
 
 // maxStatementWait is how long a merge waits for statements to release the memory that it needs. Without
 // a limit, a steady load of statements would let small segments accumulate.
 const maxStatementWait = 5 * time.Minute
 
-// holdAfterStatements is like pool.Hold, but first lets statements finish instead of canceling one. It waits
+// awaitStatements lets statements finish until pool.Hold can take n bytes without canceling one. It waits
 // for them at most until deadline.
-func holdAfterStatements(ctx context.Context, pool *resource.Pool, n int64, deadline time.Time) (release func()) {
+func awaitStatements(ctx context.Context, pool *resource.Pool, n int64, deadline time.Time) error {
 	// Hold always leaves a quarter of the pool to statements.
 	isFull := func() bool { return pool.Used() > max(pool.Size()-n, pool.Size()/4) }
 	for isFull() && time.Now().Before(deadline) {
 		if !retry.Sleep(ctx, 100*time.Millisecond) {
-			return func() {} // the merge fails with the error of ctx
+			return ctx.Err()
 		}
 	}
-	return pool.Hold(ctx.Done(), n)
+	return nil
 }
 
 // mergeSettings are the parameters of a merge subtask.
@@ -171,11 +182,6 @@ func mergeableInputs(inputs []build.Footprint, limit int64) (n int, total build.
 
 // mergeInto merges consecutive inputs, whose values have the given sizes, into one segment.
 func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build.MergeInput, sizes build.Footprint, how mergeSettings) error {
-	free, err := w.reserve(ctx, sizes, false)
-	if err != nil {
-		return err
-	}
-	defer free()
 	seg, meta := w.mergedMetadata(segs, pieces)
 	// Of two neighbors that did not fit together, one is full, so they are not tried again.
 	seg.MergeLevel, seg.Full = how.Level, sizes.Bytes() > mergeLimit()/2
@@ -187,16 +193,16 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 	if err != nil {
 		return err
 	}
-	path := w.file()
-	var res build.Result
-	if how.RollUp {
-		if !cfg.Table.CanRollUp() {
-			return fmt.Errorf("table %q cannot be rolled up because it gained a key after the task was planned", cfg.Table.Name)
-		}
-		res, err = w.rollUp(ctx, path, pieces, cfg, how.Sums, how.Round)
-	} else {
-		res, err = build.Merge(ctx, w.m.fs, path, pieces, cfg)
+	if how.RollUp && !cfg.Table.CanRollUp() {
+		return fmt.Errorf("table %q cannot be rolled up because it gained a key after the task was planned", cfg.Table.Name)
 	}
+	path := w.file()
+	res, err := w.runMerge(ctx, sizes, false, cfg, func(cfg build.Config) (build.Result, error) {
+		if how.RollUp {
+			return w.rollUp(ctx, path, pieces, cfg, how.Sums, how.Round)
+		}
+		return build.Merge(ctx, w.m.fs, path, pieces, cfg)
+	})
 	if err != nil {
 		return err
 	}
@@ -206,7 +212,6 @@ func (w *Work) mergeInto(ctx context.Context, segs []*pb.Segment, pieces []build
 		rows, seg.Purged = rows+uint64(p.NumDocs())-deleted, seg.Purged+deleted
 	}
 	seg.RolledUp += rows - uint64(res.Metadata.NumDocs)
-	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }
 

@@ -84,12 +84,9 @@ func TestLargeIndexDoesNotPreventPurge(t *testing.T) {
 	pool := resource.NewPool(size.WithoutIndexes().Bytes())
 	w := &Work{m: &Minion{cfg: Config{Memory: pool}, merging: semaphore.NewWeighted(mergeLimit())}}
 	for _, purging := range []bool{false, true} {
-		release, err := w.reserve(t.Context(), size, purging)
+		_, err := w.runMerge(t.Context(), size, purging, build.Config{}, func(build.Config) (build.Result, error) { return build.Result{}, nil })
 		if (err == nil) != purging {
 			t.Errorf("purging is %t: got %v", purging, err)
-		}
-		if err == nil {
-			release()
 		}
 	}
 }
@@ -127,9 +124,14 @@ func TestMergeWaitsForStatements(t *testing.T) {
 			}
 			defer time.AfterFunc(runTime, statement.Close).Stop()
 			began := time.Now()
-			defer holdAfterStatements(t.Context(), pool, 900, began.Add(maxStatementWait))()
-			if waited := time.Since(began).Truncate(time.Second); waited != wantWait || canceled != wantCanceled || pool.Used() < 750 {
-				t.Errorf("a statement with %d bytes for %v: waited for %v, canceled %t, %d bytes used", statementBytes, runTime, waited, canceled, pool.Used())
+			var used int64
+			w := &Work{m: &Minion{cfg: Config{Memory: pool}}}
+			_, err := w.runBuild(t.Context(), 900, began.Add(maxStatementWait), build.Config{}, func(build.Config) (build.Result, error) {
+				used = pool.Used()
+				return build.Result{}, nil
+			})
+			if waited := time.Since(began).Truncate(time.Second); err != nil || waited != wantWait || canceled != wantCanceled || used < 750 {
+				t.Errorf("a statement with %d bytes for %v: waited for %v, canceled %t, %d bytes used; error: %v", statementBytes, runTime, waited, canceled, used, err)
 			}
 		})
 	}

@@ -133,18 +133,13 @@ func (m *mover) flush(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	free, err := w.reserve(ctx, m.sizes, false)
-	if err != nil {
-		return err
-	}
-	defer free()
 	path := w.file()
-	var res build.Result
-	if m.how.RollUp {
-		res, err = w.rollUp(ctx, path, m.pieces, cfg, m.how.Sums, m.how.Round)
-	} else {
-		res, err = build.Merge(ctx, w.m.fs, path, m.pieces, cfg)
-	}
+	res, err := w.runMerge(ctx, m.sizes, false, cfg, func(cfg build.Config) (build.Result, error) {
+		if m.how.RollUp {
+			return w.rollUp(ctx, path, m.pieces, cfg, m.how.Sums, m.how.Round)
+		}
+		return build.Merge(ctx, w.m.fs, path, m.pieces, cfg)
+	})
 	if err != nil {
 		return err
 	}
@@ -155,6 +150,5 @@ func (m *mover) flush(ctx context.Context) error {
 	}
 	release(m.pieces)
 	m.pieces, m.rows, m.sizes, m.openBytes = nil, 0, build.Footprint{}, 0
-	free()
 	return w.Add(ctx, path, res, cfg.Table, seg)
 }

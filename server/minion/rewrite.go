@@ -81,16 +81,12 @@ func (w *Work) buildReplacement(ctx context.Context, seg *pb.Segment, piece buil
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
-	free, err := w.reserve(ctx, sizes, purging)
-	if err != nil {
-		return err
-	}
-	defer free()
 	path := w.file()
-	res, err := build.Merge(ctx, w.m.fs, path, []build.MergeInput{piece}, cfg)
+	res, err := w.runMerge(ctx, sizes, purging, cfg, func(cfg build.Config) (build.Result, error) {
+		return build.Merge(ctx, w.m.fs, path, []build.MergeInput{piece}, cfg)
+	})
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Name, err)
 	}
-	free()
 	return w.Add(ctx, path, res, cfg.Table, made)
 }

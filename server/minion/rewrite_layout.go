@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -59,7 +58,10 @@ func rewriteLayout(ctx context.Context, w *Work) error {
 	out := w.bucketWriter(ctx, target, pieces, deadline)
 	out.Buckets = before.Buckets
 	if w.Attempt.Number == 0 { // later rounds buffer few rows
-		defer holdAfterStatements(ctx, w.m.cfg.Memory, out.MaxBytes, deadline)()
+		if err := awaitStatements(ctx, w.m.cfg.Memory, out.MaxBytes, deadline); err != nil {
+			return err
+		}
+		defer w.m.cfg.Memory.Hold(ctx.Done(), out.MaxBytes)()
 	}
 	if target.Temporal {
 		err = w.copyHistory(ctx, out, pieces, before.Commit)
@@ -97,13 +99,14 @@ func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []buil
 		Store: func(rows *build.Builder, cfg build.Config, seg *pb.Segment) error {
 			done += uint64(rows.Rows())
 			w.Progress(done, total, "writing "+cfg.Meta.Name)
-			path, free := w.file(), sync.OnceFunc(holdAfterStatements(ctx, w.m.cfg.Memory, rows.PeakBytes()-rows.MemoryBytes(), deadline))
-			defer free()
-			res, err := rows.Write(ctx, w.m.fs, path)
+			path := w.file()
+			res, err := w.runBuild(ctx, rows.PeakBytes()-rows.MemoryBytes(), deadline, cfg, func(cfg build.Config) (build.Result, error) {
+				rows.SetGrow(cfg.Grow)
+				return rows.Write(ctx, w.m.fs, path)
+			})
 			if err != nil {
 				return err
 			}
-			free() // the deep store may hang
 			return w.Add(ctx, path, res, cfg.Table, seg)
 		},
 	}

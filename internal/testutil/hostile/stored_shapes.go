@@ -23,6 +23,18 @@ func withView(rows, query string) string {
 		"INSERT INTO t SELECT i, i / 10, jsonb_build_object('n', i) FROM generate_series(1, "+rows+") i", seal, "TABLE v LIMIT 1")
 }
 
+// concurrentBuilds returns the steps that start a seal, a reindex and a change of buckets together. Each has a table
+// with an index on its column v of type typ, which receives the result of "SELECT " + values.
+func concurrentBuilds(typ, index, values string) string {
+	var list []string
+	for _, table := range []string{"t", "u", "w"} {
+		list = append(list, "CREATE TABLE "+table+" (k bigint, v "+typ+", KEY (k)) WITH SYSTEM VERSIONING",
+			"PUT INTO "+table+" SELECT row_number() OVER (), * FROM (SELECT "+values+") s")
+	}
+	return steps(append(list, "ALTER TABLE u ADD sealed int", "ALTER TABLE w ADD sealed int", idle,
+		"CREATE INDEX ON t "+index, "CREATE INDEX ON u "+index, "CREATE INDEX ON w "+index, seal, "ALTER TABLE w SET (buckets = 2)")...)
+}
+
 // collidingNumerics selects values whose two halves cancel out in a hash of the form low ^ 31 * high.
 const collidingNumerics = "SELECT (i * 18446744073709551647)::numeric(38, 0) FROM generate_series(1, #) i"
 
@@ -120,6 +132,14 @@ var StoredShapes = []Shape{
 		`SELECT count(*) FROM t WHERE text_match(s, '"%s"')`), "a", " "),
 	sized("vector index", 5000, steps("CREATE TABLE t (e real[])", "CREATE INDEX ON t USING hnsw (e vector_l2_ops)",
 		"INSERT INTO t SELECT array_fill(i::real, ARRAY[2000]) FROM generate_series(1, #) i", seal)),
+	sized("concurrent vector indexes", 32_000, concurrentBuilds("real[]", "USING hnsw (v vector_l2_ops) WITH (m = 256)",
+		"CASE WHEN i <= 700 THEN array_fill(i::real, ARRAY[1200]) END FROM generate_series(1, #) i")),
+	sized("concurrent text indexes", 2_000_000, concurrentBuilds("text", "USING text (v)", // the first value hides the words from a sample
+		"repeat(' ', 300000) UNION ALL SELECT string_agg(to_hex(i), ' ') FROM generate_series(1, #) i GROUP BY i % 50")),
+	sized("concurrent JSON indexes", 20_000, concurrentBuilds("jsonb", "USING json (v)", // each element's record repeats the other members
+		`('{"a": [`+each(200, "1", ",")+`], "b": 1, "c": 1, "i": ' || i || '}')::jsonb FROM generate_series(1, #) i`)),
+	sized("concurrent inverted indexes", 300, concurrentBuilds("bool[]", "USING inverted (v)",
+		"array_fill(i > 1, ARRAY[100000]) FROM generate_series(1, #) i")),
 	repeated("many columns", 1500, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t (n) SELECT generate_series(1, 200000)", seal, "SELECT count(t.*) FROM t"),
 		"c# numeric DEFAULT #", ","),
 	repeated("many value partitions", 1500, steps(`CREATE TABLE t (%s) WITH (config = '{"tableIndexConfig": `+

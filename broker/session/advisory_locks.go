@@ -1,7 +1,7 @@
 package session
 
 import (
-	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/api/locks"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"

@@ -6,7 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/api/locks"
 )
 
 var (

@@ -15,7 +15,7 @@ import (
 )
 
 // lockTable holds advisory, table and row locks. They are replicated, so they survive a failover. The
-// locks of a broker's sessions belong to a lease that the broker renews; see package broker/locks.
+// locks of a broker's sessions belong to a lease that the broker renews; see package api/locks.
 //
 // A command carries either all locks that its session holds, or only the change. Both kinds are
 // idempotent and numbered, so a command that is repeated or arrives late cannot undo a later one.

@@ -12,7 +12,7 @@ import (
 // packages of one layer are independent of each other.
 var layers = map[string][]string{
 	"broker": {
-		"commitlog", "snapshot iceberg locks ddl", "settings routing", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
+		"commitlog", "snapshot iceberg ddl", "settings routing", "internal/syntax peers", "catalog", "txn pastcatalog", "authz",
 		"leaf", "stmt scatter", "write",
 		"stmt/constraint stmt/object", "stmt/dml stmt/grant", "stmt/history", "stmt/define",
 		"stmt/bulk cursor",

@@ -92,7 +92,7 @@ func (s *session) commit(c *pendingCommit) error {
 	if c.periodic && first.feed.sharesStream() && first.feed.leases.hasPeers() {
 		proposal.Combine = &pb.CombineHint{Feeder: s.env.Instance.Id, IntervalMicros: first.commitTime().Microseconds()}
 	}
-	index, err := first.propose(proposal, also...)
+	index, err := s.proposeWithRebases(c, proposal, also)
 	if err != nil {
 		if errors.Is(err, api.ErrConflict) { // another feeder has committed, or the schema has changed
 			retry.Sleep(s.ctx, s.svc.ElectionInterval/4)
@@ -102,6 +102,9 @@ func (s *session) commit(c *pendingCommit) error {
 	s.committedIndex.Store(index)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
 	for _, mb := range c.tables {
+		if s.writers.admit(mb.f); mb.read != nil {
+			mb.f.feed.contention.recordCommit()
+		}
 		s.svc.uploader.Release(mb.staged)
 		mb.f.uncommitted.Add(-1)
 		mb.f.feed.status.recordCommit()
@@ -139,12 +142,6 @@ func (mb *microBatch) addTo(proposal *pb.CommitWrites) (also []*pb.Command, err 
 	if w.ChangeMarks != nil {
 		f.markCommits++
 		w.ChangeMarks.Version += f.markCommits
-	}
-	if info := proposal.Info; mb.read != nil {
-		if len(info.Reads) == 0 || mb.read.Commit < info.Base {
-			info.Base = mb.read.Commit
-		}
-		info.Reads, info.ReadKeys = append(info.Reads, f.table.ID), append(info.ReadKeys, mb.read)
 	}
 	if len(list) == 0 && mb.rejected.Count > 0 {
 		also = append(also, blockstore.LogRejected(f.table.ID, mb.rejected.List))

@@ -47,7 +47,7 @@ func (f *feeder) removeMissing(mb *microBatch) error {
 		mb.rejectComposition(err)
 		return nil
 	}
-	st, err := f.committedState()
+	st, err := mb.beginRead()
 	if err != nil {
 		return err
 	}
@@ -218,12 +218,7 @@ func (c *composition) removeFrom(st *clusterview.State, bucket schema.Bucket, se
 // members returns a plan for the keys that are valid in the period as of a commit. It may return a key twice,
 // and keys of other scopes.
 func (c *composition) members(commit uint64) *plan.Leaf {
-	t := c.mb.f.table
-	var fields []schema.Field
-	for _, name := range t.Temporal().Key {
-		fields = append(fields, t.Schema.Fields[t.Schema.Index(name)])
-	}
-	leaf := c.mb.f.selectColumns(fields)
+	t, leaf := c.mb.f.table, c.mb.f.selectKeys()
 	leaf.Temporal = &plan.Temporal{System: plan.TimeSpan{AsOf: true, From: int64(commit)}, Valid: plan.Always}
 	if t.Temporal().Forward {
 		leaf.Temporal.Valid = plan.TimeSpan{AsOf: true, From: c.from}

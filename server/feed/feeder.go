@@ -193,6 +193,9 @@ func (f *feeder) propose(c *pb.CommitWrites, also ...*pb.Command) (index uint64,
 			}
 			return 0, cmp.Or(f.env.View.AwaitLayoutSwitch(f.ctx, tables...), errSessionObsolete)
 		}
+		if errors.Is(err, errKeysMayConflict) { // no reason to yield, because another server would fare no better
+			return 0, err
+		}
 		f.feed.status.recordCommitFailure(begun, f.svc.FailoverAfter)
 		if f.ctx.Err() != nil || errors.As(err, &refused) && !errors.Is(err, api.ErrUnavailable) {
 			return 0, fmt.Errorf("commit: %w", err)

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/clusterstate"
-	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/retry"
@@ -40,7 +38,7 @@ type microBatch struct {
 	// the unit does not concern other tables. The position after the record would not do: it may or may not be past
 	// the control records of a Kafka transaction, depending on where a fetch has ended.
 	end  *pb.StreamPosition
-	read *pb.CommitKeys // the stored rows that the commit depends on, or nil
+	read *readSet // the stored rows that the commit depends on, or nil
 
 	// For a delivery:
 	marker     marker
@@ -99,21 +97,6 @@ func (mb *microBatch) truncate() {
 
 func (mb *microBatch) omitsValues() bool {
 	return slices.ContainsFunc(mb.parts, func(p *feedPart) bool { return len(p.omissions) > 0 })
-}
-
-// recordRead makes the commit fail, and the feeder read the records again, if a SQL statement changes or erases
-// the given keys of a temporal table after st.
-func (mb *microBatch) recordRead(st *clusterview.State, keys *column.Batch) {
-	hashes := rowblock.KeyHashes(keys, clusterstate.MaxCommitKeys-len(mb.read.GetHashes()))
-	switch {
-	case !mb.f.table.Model().KeepsHistory():
-	case mb.read == nil:
-		mb.read = &pb.CommitKeys{TableId: mb.f.table.ID, Commit: st.Head(), Hashes: hashes}
-	case hashes == nil || mb.read.Hashes == nil: // too many keys, so any change is a conflict
-		mb.read.Hashes = nil
-	default:
-		mb.read.Hashes = slices.Compact(slices.Sorted(slices.Values(append(hashes, mb.read.Hashes...))))
-	}
 }
 
 // spill stages the buffered rows to free their memory.

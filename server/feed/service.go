@@ -25,6 +25,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/blockstore"
 	"github.com/alluviumdb/alluvium/api/clusterview"
+	"github.com/alluviumdb/alluvium/api/locks"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
@@ -59,6 +60,7 @@ type Service struct {
 	feeds    sync.Map // the running feeds, as *Feed by table ID
 	owners   atomic.Pointer[tableOwners]
 	peers    *peer.Pool
+	locks    *locks.Manager
 	uploader *blockstore.Uploader
 	inline   blockstore.InlineBudget
 	sharers  atomic.Int32 // the number of feeders that share the memory for buffers; see feeder.fillsBuffer
@@ -69,22 +71,30 @@ type Service struct {
 // New returns a service without feeds. keys is nil if the cluster does not encrypt. The caller must close
 // the service.
 func New(env *instance.Env, pool *peer.Pool, keys *keyring.Ring) *Service {
+	propose := func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+		return env.Controller.Propose(ctx, cmd)
+	}
+	awaitIndex := func(ctx context.Context, index uint64) error {
+		_, err := env.View.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+		return err
+	}
 	return &Service{
 		MaxBufferedBytes: maxBufferedBytes, MaxGroupLag: maxGroupLag, MaxUnappendedRows: maxUnappendedRows,
 		ElectionInterval: electionInterval, FailoverAfter: failoverAfter, RecheckInterval: recheckInterval,
 		env: env, peers: pool, inline: blockstore.InlineBudget{Limit: resource.Process().Inline},
+		locks: locks.NewManager(locks.Config{Instance: env.Instance.GetId(), Propose: propose, AwaitIndex: awaitIndex}),
 		uploader: blockstore.NewUploader(env.Ctx, blockstore.UploaderConfig{
-			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys,
-			Propose: func(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-				return env.Controller.Propose(ctx, cmd)
-			},
+			Store: func(context.Context) (objstore.Store, error) { return env.DeepStore, nil }, Keys: keys, Propose: propose,
 			State: env.View.State, Interval: uploadInterval, Patience: uploadPatience, Log: env.Log, BufferBytes: resource.Process().Uploading,
 		}),
 	}
 }
 
-// Close stops the uploads. All feeds must have stopped.
-func (s *Service) Close() { s.uploader.Close() }
+// Close stops the uploads and releases the locks. All feeds must have stopped.
+func (s *Service) Close() {
+	s.uploader.Close()
+	s.locks.Close()
+}
 
 // UploadsSettled reports whether no block that was staged before a log index can still appear in the
 // deep store.
@@ -105,13 +115,14 @@ type Feed struct {
 	*streams.Table
 	Stream *streams.Stream // the table's stream; the owner of the Feed must close it
 
-	env       *instance.Env
-	svc       *Service
-	feeder    atomic.Pointer[feeder] // nil while this server does not read the stream
-	appended  func(table uint32) map[schema.Bucket]uint64
-	status    feedStatus
-	leases    *leaseTable
-	announced atomic.Uint64 // version of the status that the peers were last sent
+	env        *instance.Env
+	svc        *Service
+	feeder     atomic.Pointer[feeder] // nil while this server does not read the stream
+	appended   func(table uint32) map[schema.Bucket]uint64
+	status     feedStatus
+	contention contention
+	leases     *leaseTable
+	announced  atomic.Uint64 // version of the status that the peers were last sent
 	// listedMillis is the time of this server's last listing whose partitions are all registered, or 0.
 	listedMillis atomic.Int64
 }

@@ -31,6 +31,7 @@ type session struct {
 	units   chan *microBatch
 	commits chan *pendingCommit
 	stopped chan *blockSink // notifies gather that a reader will send no more rows
+	writers writerLock
 
 	committedIndex atomic.Uint64 // log index of the session's last commit
 	// committingSince is when the commit in progress began, or nil.
@@ -135,6 +136,8 @@ func (s *Service) runSession(group []*Feed) error {
 		env: s.env, svc: s, ctx: ctx, cancel: cancel, group: group,
 		units: make(chan *microBatch), commits: make(chan *pendingCommit), stopped: make(chan *blockSink),
 	}
+	ses.writers.holder, ses.writers.users = s.locks.NewHolder(s.env.OwnerOf(group[0].Def().ID), func() {}), map[*feeder]bool{}
+	defer ses.writers.admitAll()
 	defer ses.leaveBuffers()
 	stages := []func() error{ses.watch, ses.gather, ses.runCommits}
 	for _, fd := range group {

@@ -53,7 +53,7 @@ type storedVersions struct {
 // findStoredVersions finds the latest row version of each key before mb.parts. It usually also loads the given columns
 // of all of them.
 func (f *feeder) findStoredVersions(mb *microBatch, keys *column.Batch, columns []int) (*storedVersions, error) {
-	st, err := f.committedState()
+	st, err := mb.beginRead()
 	if err != nil {
 		return nil, err
 	}
@@ -241,6 +241,15 @@ func addNew(set map[string]bool, key string) bool {
 	before := len(set)
 	set[key] = true
 	return len(set) > before
+}
+
+// selectKeys returns a scan plan that reads the key columns of a temporal table.
+func (f *feeder) selectKeys() *plan.Leaf {
+	var fields []schema.Field
+	for _, name := range f.table.Temporal().Key {
+		fields = append(fields, f.table.Schema.Fields[f.table.Schema.Index(name)])
+	}
+	return f.selectColumns(fields)
 }
 
 // selectColumns returns a scan plan that reads the given columns.

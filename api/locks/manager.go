@@ -1,5 +1,6 @@
-// Package locks is the broker's client for advisory, table and row locks, which the controllers
-// store in the replicated state.
+// Package locks is the client for advisory, table and row locks, which the controllers store in the
+// replicated state. Brokers use it for their sessions. A server's feeders use it too, and "broker"
+// then means that server.
 //
 // All locks of a broker belong to a lease, which the broker renews while any session uses it. The
 // controllers release the locks when the lease expires. A broker that cannot renew its lease gives

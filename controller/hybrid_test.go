@@ -633,3 +633,108 @@ func TestHaltedConsumersDoNotBlockOfflineMove(t *testing.T) {
 		f("PAUSED", 6, true) // an idle partition never seals a later row
 	})
 }
+
+// quotaTest has a hybrid table with a quota of 1 KiB, a retention of 10 days, and the default buffer of two days.
+// Partition 0 is busy, and partition 1 is idle.
+type quotaTest struct {
+	*loader
+	table   uint32
+	records int
+}
+
+const dayMicros = 86_400_000_000
+
+func newQuotaTest(t *testing.T) *quotaTest {
+	l := newLoader(t)
+	config := strings.Replace(testTable, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"10"`, 1)
+	config = strings.Replace(config, `"tableIndexConfig"`,
+		`"quota":{"storage":"1K"},"task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{}}},"tableIndexConfig"`, 1)
+	if status, body := l.call(t, "POST", "/tables", config); status != 200 {
+		t.Fatalf("creating the REALTIME table: %d %s", status, body)
+	}
+	q := &quotaTest{loader: l, table: l.State().TableOfType("events", "REALTIME").Id}
+	propose(t, l, q.table, 0, 1)
+	return q
+}
+
+// seal seals a segment of the busy partition, whose rows have the given age.
+func (q *quotaTest) seal(daysAgo, bytes int64) {
+	q.t.Helper()
+	q.records++
+	ctx, name, at := q.t.Context(), consuming(q.testNode, q.table, 0).Name, q.now.Load()-daysAgo*dayMicros
+	if _, err := q.EndSegment(ctx, &pb.EndSegmentRequest{InstanceId: loadServer, Segment: name, EndOffset: offset(q.records), Rows: 1, Records: 1}); err != nil {
+		q.t.Fatal(err)
+	}
+	publish := &pb.PublishSegmentRequest{InstanceId: loadServer, Segment: name, Crc: 1, Bytes: uint64(bytes), HasTime: true, MinTime: at, MaxTime: at}
+	if _, err := q.PublishSegment(ctx, publish); err != nil {
+		q.t.Fatal(err)
+	}
+}
+
+// enforce reports the states of both partitions, with backlogs of unknown size, and enforces the quota.
+func (q *quotaTest) enforce(busy, idle string, wantPaused bool) {
+	q.t.Helper()
+	beat := &pb.HeartbeatRequest{InstanceId: loadServer}
+	for i, state := range []string{busy, idle} {
+		beat.Consumers = append(beat.Consumers, &pb.ConsumerReport{
+			TableId: q.table, Partition: uint32(i), Segment: consuming(q.testNode, q.table, uint32(i)).Name, State: state, LagRecords: -1,
+		})
+	}
+	if _, err := q.Heartbeat(q.t.Context(), beat); err != nil {
+		q.t.Fatal(err)
+	}
+	if err := q.usage.EnforceQuotas(q.t.Context()); err != nil {
+		q.t.Fatal(err)
+	}
+	if pause := q.State().Table(q.table).Pause; (pause != nil) != wantPaused {
+		q.t.Fatalf("the partitions are %s and %s, and the pause is %v", busy, idle, pause)
+	}
+}
+
+func (q *quotaTest) canMove(daysAgo int64, want bool) {
+	q.t.Helper()
+	before := q.now.Load() - daysAgo*dayMicros
+	if got := q.boundaries.SealedBefore(q.State(), q.State().Table(q.table), before, before+2*dayMicros); got != want {
+		q.t.Fatalf("rows from before %d days ago: sealed is %t", daysAgo, got)
+	}
+}
+
+func TestIdlePartitionDoesNotProlongQuotaPause(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		q := newQuotaTest(t)
+		q.seal(20, 3000)
+		q.seal(0, 1)
+		q.enforce("CONSUMING", "CONSUMING", true)
+		q.enforce("PAUSED", "PAUSED", true)
+		q.canMove(19, true)
+		q.canMove(1, false) // records that arrived during the pause may have such rows
+	})
+}
+
+func TestQuotaPauseYieldsToBacklogOfMove(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		q := newQuotaTest(t)
+		q.seal(20, 1100)
+		q.enforce("RETRYING", "RETRYING", true) // ingestion cannot help the move
+		q.enforce("PAUSED", "PAUSED", false)
+		q.canMove(19, false)
+		q.enforce("PAUSED", "PAUSED", false) // the servers have not noticed yet
+		q.enforce("CATCHING_UP", "CONSUMING", false)
+		q.seal(15, 100)
+		q.enforce("CATCHING_UP", "CONSUMING", true) // the busy partition has passed the buffer
+		q.enforce("PAUSED", "PAUSED", true)
+		q.canMove(19, true)
+	})
+}
+
+func TestBacklogOfMoveDoesNotEscapeQuota(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		q := newQuotaTest(t)
+		q.seal(20, 2000)
+		q.enforce("CATCHING_UP", "CONSUMING", false)
+		q.seal(20, 100)
+		q.enforce("CATCHING_UP", "CONSUMING", true)
+		q.enforce("PAUSED", "PAUSED", true)
+		q.canMove(19, false)
+	})
+}

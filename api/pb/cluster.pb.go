@@ -2026,6 +2026,8 @@ type TablePause struct {
 	// In Table.pause: ADMINISTRATIVE, STORAGE_QUOTA_EXCEEDED, PARTITIONS_ADDED, DUPLICATE_KEYS or VALUES_MISSING. In
 	// Table.disabled: DISABLED or KEY_UNUSABLE.
 	Code string `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`
+	// For STORAGE_QUOTA_EXCEEDED in a hybrid table: the partitions that had no backlog when the pause began.
+	CaughtUp []uint32 `protobuf:"varint,5,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"`
 	// For KEY_UNUSABLE: the encryption key and its state, such as DISABLED.
 	Key           string `protobuf:"bytes,260,opt,name=key,proto3" json:"key,omitempty"`
 	KeyState      string `protobuf:"bytes,261,opt,name=key_state,json=keyState,proto3" json:"key_state,omitempty"`
@@ -2089,6 +2091,13 @@ func (x *TablePause) GetCode() string {
 		return x.Code
 	}
 	return ""
+}
+
+func (x *TablePause) GetCaughtUp() []uint32 {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return nil
 }
 
 func (x *TablePause) GetKey() string {
@@ -14965,7 +14974,8 @@ type PauseTable struct {
 	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
 	Paused        bool                   `protobuf:"varint,2,opt,name=paused,proto3" json:"paused,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	Code          string                 `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"` // see TablePause.code; when resuming, it must be empty or match the pause
+	Code          string                 `protobuf:"bytes,4,opt,name=code,proto3" json:"code,omitempty"`                                 // see TablePause.code; when resuming, it must be empty or match the pause
+	CaughtUp      []uint32               `protobuf:"varint,5,rep,packed,name=caught_up,json=caughtUp,proto3" json:"caught_up,omitempty"` // see TablePause.caught_up
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15026,6 +15036,13 @@ func (x *PauseTable) GetCode() string {
 		return x.Code
 	}
 	return ""
+}
+
+func (x *PauseTable) GetCaughtUp() []uint32 {
+	if x != nil {
+		return x.CaughtUp
+	}
+	return nil
 }
 
 // DisableTable disables or enables a table's consumption and queries.
@@ -20159,14 +20176,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fTimeBoundary\x12\x12\n" +
 	"\x04time\x18\x01 \x01(\x03R\x04time\x12\x14\n" +
 	"\x05fixed\x18\x02 \x01(\bR\x05fixed\x12!\n" +
-	"\fmoved_micros\x18\x03 \x01(\x03R\vmovedMicros\"\x9e\x01\n" +
+	"\fmoved_micros\x18\x03 \x01(\x03R\vmovedMicros\"\xbb\x01\n" +
 	"\n" +
 	"TablePause\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1f\n" +
 	"\vtime_micros\x18\x03 \x01(\x03R\n" +
 	"timeMicros\x12\x12\n" +
-	"\x04code\x18\x04 \x01(\tR\x04code\x12\x11\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x1b\n" +
+	"\tcaught_up\x18\x05 \x03(\rR\bcaughtUp\x12\x11\n" +
 	"\x03key\x18\x84\x02 \x01(\tR\x03key\x12\x1c\n" +
 	"\tkey_state\x18\x85\x02 \x01(\tR\bkeyState\"\xb8\x03\n" +
 	"\x06Schema\x12\x12\n" +
@@ -21415,13 +21433,14 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"partitions\x18\x02 \x03(\rR\n" +
 	"partitions\x12\x12\n" +
-	"\x04from\x18\x03 \x01(\tR\x04from\"k\n" +
+	"\x04from\x18\x03 \x01(\tR\x04from\"\x88\x01\n" +
 	"\n" +
 	"PauseTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x16\n" +
 	"\x06paused\x18\x02 \x01(\bR\x06paused\x12\x16\n" +
 	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x12\n" +
-	"\x04code\x18\x04 \x01(\tR\x04code\"\x8e\x01\n" +
+	"\x04code\x18\x04 \x01(\tR\x04code\x12\x1b\n" +
+	"\tcaught_up\x18\x05 \x03(\rR\bcaughtUp\"\x8e\x01\n" +
 	"\fDisableTable\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1a\n" +
 	"\bdisabled\x18\x02 \x01(\bR\bdisabled\x12\x16\n" +

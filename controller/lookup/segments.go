@@ -1,8 +1,11 @@
 package lookup
 
 import (
+	"time"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // SegmentStatus returns CONSUMING, ENDED, COMMITTED or DURABLE for a visible segment, and otherwise
@@ -39,4 +42,10 @@ func LayoutsOf(tab *pb.Table) func(version uint32) string {
 		}
 		return layout
 	}
+}
+
+// IsFuture reports whether at, in the time column's unit, is more than a day after now.
+func IsFuture(def *schema.Table, at int64, now time.Time) bool {
+	_, micros, ok := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
+	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }

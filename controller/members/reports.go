@@ -63,3 +63,14 @@ type Consumer struct {
 	Server string
 	Report *pb.ConsumerReport
 }
+
+// LeadingReports returns the report of the most advanced replica of each consuming segment of a table, by segment name.
+func LeadingReports(observed map[string]Observation, tableID uint32) map[string]*pb.ConsumerReport {
+	reports := map[string]*pb.ConsumerReport{}
+	for _, con := range ConsumersOf(observed, tableID) {
+		if old := reports[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
+			reports[con.Report.Segment] = con.Report
+		}
+	}
+	return reports
+}

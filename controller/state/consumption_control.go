@@ -62,7 +62,7 @@ func (t *tx) pauseTable(c *pb.PauseTable) (proto.Message, error) {
 	tab = clone(tab)
 	tab.Pause = nil
 	if c.Paused {
-		tab.Pause = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: c.Code}
+		tab.Pause = &pb.TablePause{Reason: c.Reason, User: t.cmd.User, TimeMicros: t.cmd.TimeMicros, Code: c.Code, CaughtUp: c.CaughtUp}
 	} else if old.Code == clusterstate.TableDuplicateKeys {
 		tab.DuplicateKeysAccepted = true
 	}

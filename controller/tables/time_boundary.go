@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/members"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -120,7 +121,7 @@ func (b *Boundaries) UpdateBoundary(ctx context.Context, st *state.State, offlin
 	if ok {
 		to = min(afterRoundedRows(st, offline.Id, to), facts.newest.at)
 	}
-	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, b.Now()) {
+	if offline.Boundary != nil && lookup.IsFuture(def, offline.Boundary.Time, b.Now()) {
 		// A wrong timestamp in a loaded file put the time boundary in the future, so queries skip
 		// all rows of the REALTIME table. Move the boundary back.
 		if !ok && facts.oldest.known && !facts.oldest.none {
@@ -153,12 +154,6 @@ func afterRoundedRows(st *state.State, offline uint32, at int64) int64 {
 		}
 	}
 	return at
-}
-
-// isFuture reports whether at, in the time column's unit, is more than a day after now.
-func isFuture(def *schema.Table, at int64, now time.Time) bool {
-	_, micros, ok := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
-	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }
 
 // isRetained reports whether the REALTIME table still retains rows as old as the time from. Only
@@ -263,7 +258,7 @@ func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 		if !clusterstate.Visible(seg) || !seg.HasTime {
 			continue
 		}
-		if _, newest, ok := clusterstate.SegmentTimes(def, seg); ok && !clusterstate.PlausibleTime(newest) || isFuture(def, seg.MaxTime, now) {
+		if _, newest, ok := clusterstate.SegmentTimes(def, seg); ok && !clusterstate.PlausibleTime(newest) || lookup.IsFuture(def, seg.MaxTime, now) {
 			continue
 		}
 		if out.none || seg.MaxTime > out.at {
@@ -282,7 +277,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 			out.at, out.none = at, false
 		}
 	}
-	reports := consumerReports(tab, observed)
+	reports := members.LeadingReports(observed, tab.Id)
 	for seg := range st.TableSegments(tab.Id) {
 		switch r := reports[seg.Name]; {
 		case !clusterstate.Visible(seg):
@@ -305,21 +300,10 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]members.Obser
 	return out
 }
 
-// consumerReports returns the report of the most advanced replica of each consuming segment.
-func consumerReports(tab *pb.Table, observed map[string]members.Observation) map[string]*pb.ConsumerReport {
-	reports := map[string]*pb.ConsumerReport{}
-	for _, con := range members.ConsumersOf(observed, tab.Id) {
-		if old := reports[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
-			reports[con.Report.Segment] = con.Report
-		}
-	}
-	return reports
-}
-
 // SealedBefore reports whether all rows older than the time before are in sealed segments, and the
 // consumers have caught up. Once a partition has sealed a row with a timestamp of at least late,
-// its older unsealed rows are ignored, and so is its backlog during a pause for a storage quota. Otherwise
-// a few late arrivals in each segment would keep the result false forever. Times are in microseconds.
+// its older unsealed rows are ignored. Otherwise a few late arrivals in each segment would keep the result
+// false forever. status.MoveBacklog says which backlogs are ignored. Times are in microseconds.
 //
 // st must be the state from which the caller takes the sealed segments. In a later state, more may be sealed.
 func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late int64) bool {
@@ -327,38 +311,20 @@ func (b *Boundaries) SealedBefore(st *state.State, tab *pb.Table, before, late i
 	if err != nil {
 		return false
 	}
-	reports := consumerReports(tab, b.Liveness.Observe(b.Ctx))
-	// passed marks the partitions that have a sealed segment with a row timestamp >= late. The loop
-	// visits a partition's sealed segments first, so the mark is final when it reaches the
-	// consuming segment.
-	passed := map[uint32]bool{}
+	backlog := status.NewMoveBacklog(st, tab, def, b.Liveness.Observe(b.Ctx), late, b.Now())
 	for seg := range st.TableSegments(tab.Id) {
-		if !clusterstate.Visible(seg) {
+		if !clusterstate.Visible(seg) || lookup.HasFile(seg) {
 			continue
 		}
-		if lookup.HasFile(seg) {
-			_, newest, ok := clusterstate.SegmentTimes(def, seg)
-			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, b.Now())
-			continue
-		}
-		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED && passed[seg.Partition] {
+		r, passed := backlog.Reports[seg.Name], backlog.Passed[seg.Partition]
+		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED && passed {
 			continue // a table with many busy partitions always has a segment that is being built
 		}
-		r := reports[seg.Name]
-		switch r.GetState() {
-		case "CONSUMING", "NO_PARTITION": // there is no backlog
-		case "PAUSED":
-			// The backlog may have older rows, so the move waits, as it does for a consumer that is catching up. A pause
-			// for a storage quota is the exception: it lasts until retention frees space, and retention waits for the move.
-			// An idle partition never passes late, but has no backlog either.
-			if tab.Pause.GetCode() != state.PauseByQuota || !passed[seg.Partition] && r.LagRecords != 0 {
-				return false
-			}
-		default:
+		if backlog.Blocks(seg) {
 			return false
 		}
 		oldest, _, ok := clusterstate.SegmentTimes(def, &pb.Segment{HasTime: r.HasTime, MinTime: r.MinTime, MaxTime: r.MinTime})
-		if r.Rows > 0 && !passed[seg.Partition] && (!ok || oldest < before) {
+		if r.Rows > 0 && !passed && (!ok || oldest < before) {
 			return false
 		}
 	}

@@ -49,6 +49,36 @@ var (
 )
 
 func planOffline(s *Scope) ([]Subtask, error) {
+	m, err := newMover(s)
+	if err != nil {
+		return nil, err
+	}
+	offline := s.State.Counterpart(s.Table)
+	from, to, ok := m.window(offline)
+	if !ok || !m.isDue(to) || !m.complete(to) {
+		return nil, nil
+	}
+	if err := cmp.Or(checkNoBackfill(s), m.checkNotLoaded(offline, from, to)); err != nil {
+		return nil, err
+	}
+	return m.subtask(offline, from, to)
+}
+
+// DueMove reports whether the table of s has RealtimeToOfflineSegmentsTask enabled, and the buffer period of its
+// next time bucket is over. late is the end of that period in Unix microseconds.
+func DueMove(s *Scope) (late int64, due bool) {
+	if s.Settings == nil || s.Settings.Off() {
+		return 0, false
+	}
+	m, err := newMover(s)
+	if err != nil {
+		return 0, false // the planner reports it
+	}
+	_, to, ok := m.window(s.State.Counterpart(s.Table))
+	return to + m.buffer, ok && m.isDue(to)
+}
+
+func newMover(s *Scope) (*mover, error) {
 	offline := s.State.Counterpart(s.Table)
 	at := s.Def.Schema.Index(s.Def.Config.TimeColumn)
 	switch {
@@ -59,22 +89,18 @@ func planOffline(s *Scope) ([]Subtask, error) {
 	case at < 0 || !s.Def.Schema.Fields[at].IsEpochBased():
 		return nil, errNoTimes
 	}
-	m := &mover{s: s, field: &s.Def.Schema.Fields[at]}
+	m := &mover{s: s, field: &s.Def.Schema.Fields[at], buffer: s.Settings.Period("bufferTimePeriod", moveBuffer).Microseconds()}
 	tick := m.field.Tick()
 	bucket := max(s.Settings.Period("bucketTimePeriod", moveBucket), tick, time.Millisecond)
 	// Round the bucket size up to a multiple of the time column's unit. A bucket that ended between
 	// two representable times would lose rows.
 	m.bucket = (bucket + (tick-bucket%tick)%tick).Microseconds()
 	m.collect()
-	from, to, ok := m.window(offline)
-	if !ok || to > s.Now.Add(-s.Settings.Period("bufferTimePeriod", moveBuffer)).UnixMicro() || !m.complete(to) {
-		return nil, nil
-	}
-	if err := cmp.Or(checkNoBackfill(s), m.checkNotLoaded(offline, from, to)); err != nil {
-		return nil, err
-	}
-	return m.subtask(offline, from, to)
+	return m, nil
 }
+
+// isDue reports whether the buffer period after a time is over.
+func (m *mover) isDue(to int64) bool { return to+m.buffer <= m.s.Now.UnixMicro() }
 
 // checkNotLoaded rejects moving a time range for which files have been loaded into the OFFLINE table, which would
 // then have the rows twice. Skipping the range could lose rows, because the files may cover only a part of it.
@@ -110,6 +136,7 @@ type mover struct {
 	s      *Scope
 	field  *schema.Field
 	bucket int64 // width of a time bucket, in microseconds
+	buffer int64 // how long the task waits for late rows, in microseconds
 	sealed []sealedRows
 	open   []*pb.Segment // segments that are still consuming or being built
 }
@@ -169,12 +196,11 @@ func floorTo(at, width int64) int64 {
 
 // complete reports whether all rows from before a time are in sealed segments.
 func (m *mover) complete(to int64) bool {
-	buffer := m.s.Settings.Period("bufferTimePeriod", moveBuffer).Microseconds()
 	if m.s.Sealed != nil {
-		return m.s.Sealed(m.s.State, m.s.Table, to, to+buffer)
+		return m.s.Sealed(m.s.State, m.s.Table, to, to+m.buffer)
 	}
 	return !slices.ContainsFunc(m.open, func(seg *pb.Segment) bool {
-		return seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.CreatedMicros < to+buffer
+		return seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING || seg.CreatedMicros < to+m.buffer
 	})
 }
 

@@ -94,7 +94,7 @@ var rules = []rule{
 	}},
 	{"api/metering", []string{"api/...", "security/access", "internal/resource", "internal/schema"}},
 	{"node/demo", []string{"internal/...", "examples/...", "ingest/kpl", "ingest/kinesis/kinesisfake"}},
-	{"api/locks", []string{"api", "api/pb", "api/clusterstate", "internal/resource"}},
+	{"api/locks", []string{"api", "api/pb", "api/clusterstate", "internal/resource", "internal/shrink", "internal/sqlerr"}},
 	{"api/remotebuild", []string{"api", "api/pb", "ingest/file", "internal/vfs"}},
 	{"internal/settings", nil},
 	{"internal/pages", nil},

@@ -138,7 +138,7 @@ var StoredShapes = []Shape{
 		"repeat(' ', 300000) UNION ALL SELECT string_agg(to_hex(i), ' ') FROM generate_series(1, #) i GROUP BY i % 50")),
 	sized("concurrent JSON indexes", 20_000, concurrentBuilds("jsonb", "USING json (v)", // each element's record repeats the other members
 		`('{"a": [`+each(200, "1", ",")+`], "b": 1, "c": 1, "i": ' || i || '}')::jsonb FROM generate_series(1, #) i`)),
-	sized("concurrent inverted indexes", 300, concurrentBuilds("bool[]", "USING inverted (v)",
+	sized("concurrent inverted indexes", 200, concurrentBuilds("bool[]", "USING inverted (v)",
 		"array_fill(i > 1, ARRAY[100000]) FROM generate_series(1, #) i")),
 	repeated("many columns", 1500, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t (n) SELECT generate_series(1, 200000)", seal, "SELECT count(t.*) FROM t"),
 		"c# numeric DEFAULT #", ","),

@@ -3,6 +3,7 @@ package consume
 import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -14,6 +15,8 @@ type carryOver struct {
 	end   mutable.Position
 	marks []segment.SeqMark
 	note  string
+	// layout is that of the table when the rows were consumed; see schema.Table.Layout.
+	layout string
 }
 
 // handoff is the state that a consumer inherits from the consumer of the partition's previous
@@ -50,7 +53,7 @@ func (c *Consumer) carryOver(end mutable.Position, next *pb.Segment) *carryOver 
 	if !known && at.Rows-end.Rows >= segment.BlockRows {
 		return nil // the next segment would lack an offset-to-row mapping that other replicas have
 	}
-	return &carryOver{view: view, end: end, marks: marks, note: c.note()}
+	return &carryOver{view: view, end: end, marks: marks, note: c.note(), layout: c.table.Layout()}
 }
 
 // marksFrom returns the sequence marks (mappings from stream offsets to rows) for the next segment,
@@ -65,6 +68,10 @@ func (a *appender) marksFrom(end mutable.Position) (marks []segment.SeqMark, kno
 	}
 	return nil, false
 }
+
+// fits reports whether there are rows, and they can move to a segment of table. With other encodings, such as without
+// a dictionary, they could take thousands of times as much memory. Rereading them respects the memory limits.
+func (co *carryOver) fits(table *schema.Table) bool { return co != nil && co.layout == table.Layout() }
 
 // moveTo appends the rows to an empty segment.
 func (co *carryOver) moveTo(live *mutable.Segment) error {

@@ -23,7 +23,7 @@ func consumerAt(t *testing.T, from int) *Consumer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Consumer{progress: &streams.Progress{}, appender: appender{live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
+	return &Consumer{progress: &streams.Progress{}, appender: appender{table: oneColumn, live: live, seg: seg, next: ingest.Offset(seg.StartOffset)}}
 }
 
 // read appends records [from, to), each with its number as its value.
@@ -67,6 +67,11 @@ func TestCarryOverMatchesReplay(t *testing.T) {
 	left := c.carryOver(won.Position(), again.seg)
 	if left == nil {
 		t.Fatal("no rows were carried over")
+	}
+	raw := *oneColumn
+	raw.Config = &schema.TableConfig{Indexing: schema.IndexingConfig{NoDictionary: []string{"n"}}}
+	if !left.fits(oneColumn) || left.fits(&raw) {
+		t.Error("rows must be carried over only while the table's encodings stay the same")
 	}
 	next := consumerAt(t, end)
 	if err := left.moveTo(next.live); err != nil {

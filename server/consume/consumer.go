@@ -113,7 +113,7 @@ func (s *Service) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment
 	if err != nil {
 		return err
 	}
-	if from.carried != nil && live.Rows() == 0 {
+	if from.carried.fits(table) && live.Rows() == 0 {
 		if err := from.carried.moveTo(live); err != nil {
 			j.Close()
 			return err

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
-// batchEvents is the number of events that are replayed at once. eventBytes is the memory per
+// batchEvents is the average number of events that are replayed at once. eventBytes is the memory per
 // event.
 const (
 	batchEvents = 1 << 20
@@ -209,22 +209,49 @@ func (r *resolver) eachBatch(f func([]event) error) error {
 			return f(sortEvents(events))
 		})
 	}
-	docs := r.rows()
-	batches := docs/(r.t.batch*(batchEvents/keyBatchEvents)) + 1
+	batches := r.rows()/(r.t.batch*(batchEvents/keyBatchEvents)) + 1
 	width, perPass := r.keys/batches+1, (batches-1)/maxKeyPasses+1
-	listed := offheap.BytesOf[uint32](docs / batches * perPass)
-	if err := r.reserveTemporary(2*int64(min(docs, 2*batchEvents))*eventBytes + listed); err != nil {
+	sizes, reserved := r.countByKey(uint32(width)), r.work.reserved
+	for first := 0; first < len(sizes); first += perPass {
+		if err := r.replayPass(uint32(first*width), uint32(width), sizes[first:min(first+perPass, len(sizes))], f); err != nil {
+			return err
+		}
+		r.releaseTo(reserved)
+	}
+	return nil
+}
+
+// countByKey returns the number of rows in each range of width key IDs. The average would not do for a
+// reservation, because one key can have all the rows.
+func (r *resolver) countByKey(width uint32) []int {
+	sizes := make([]int, (r.keys+int(width)-1)/int(width))
+	for _, s := range r.sources {
+		for _, k := range s.keys {
+			sizes[k/width]++
+		}
+	}
+	return sizes
+}
+
+// replayPass calls f with the events of consecutive ranges of width key IDs, starting at lo. sizes holds the
+// number of rows in each range. The caller must release the temporary reservations.
+func (r *resolver) replayPass(lo, width uint32, sizes []int, f func([]event) error) error {
+	var listed int64
+	for _, n := range sizes {
+		listed += offheap.BytesOf[uint32](n)
+	}
+	if err := r.reserveTemporary(listed + 2*int64(slices.Max(sizes))*eventBytes); err != nil {
 		return err
 	}
 	lists := make([][][]uint32, len(r.sources))
-	for b := 0; b*width < r.keys; b++ {
-		events := make([]event, 0, docs/batches)
-		for i, s := range slices.Backward(r.sources) { // oldest source first
-			if b%perPass == 0 {
-				lists[i] = s.partitionByKey(uint32(b*width), uint32(width), perPass)
-			}
+	for i, s := range r.sources {
+		lists[i] = s.partitionByKey(lo, width, len(sizes))
+	}
+	for b, n := range sizes {
+		events := make([]event, 0, n)
+		for i := range slices.Backward(r.sources) { // oldest source first
 			var err error
-			if events, err = r.load(events, i, lists[i][b%perPass], nil); err != nil {
+			if events, err = r.load(events, i, lists[i][b], nil); err != nil {
 				return err
 			}
 		}

@@ -15,6 +15,9 @@ const seal = "ALTER TABLE t ADD sealed int"
 // idle is a step that keeps what the session holds for a while.
 const idle = "SELECT pg_sleep(3)"
 
+// raiseLimit is a step that lets a statement have nearly the whole pool of a process with 1 GiB.
+const raiseLimit = "SET memory_limit = '400MB'"
+
 func steps(list ...string) string { return strings.Join(list, Then) }
 
 // withView returns the steps that create a live view over rows of t(n, k, d), and seal them.
@@ -196,6 +199,8 @@ var StoredShapes = []Shape{
 		each(3, "PUT INTO t SELECT 1, i, date '2000-01-01' + 2 * i, date '2000-01-01' + 2 * i + 1 FROM generate_series(1, 100000) i", Then),
 		"PUT INTO t SELECT 1, i, date '2000-01-01' + i, date '5000-01-01' - i / 20 FROM generate_series(1, #) i",
 		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
+	sized("versions of one key", 2000, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING",
+		"PUT INTO t SELECT 1 FROM public.numbers, generate_series(1, #)", raiseLimit, "SELECT count(*) FROM t FOR SYSTEM_TIME ALL")),
 	sized("descending periods", 400_000, steps(bitemporal,
 		"INSERT INTO t SELECT 1, '', date '5000-01-01' - 2 * i, date '5000-01-02' - 2 * i FROM generate_series(1, #) i")),
 	sized("row in many gaps", 3000, steps(bitemporal,

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"cmp"
+	"context"
+	"iter"
 	"math"
 	"slices"
 
@@ -35,7 +37,7 @@ func MergeValues(f *schema.Field, how schema.Strategy, old, fresh column.Value) 
 			return old, nil
 		}
 	case schema.Append, schema.Union:
-		return MergeLists(how, old, fresh), nil
+		return MergeLists(context.Background(), how, slices.Values([]column.Value{old, fresh}))
 	}
 	return fresh, nil
 }
@@ -65,29 +67,34 @@ func add(t schema.Type, a, b column.Value) (sum column.Value, fits bool) {
 }
 
 // MergeLists returns the same as calling MergeValues with Append or Union for one list after another, but does not
-// take quadratic time. lists must not be empty.
-func MergeLists(how schema.Strategy, lists ...column.Value) column.Value {
-	present := slices.DeleteFunc(slices.Clone(lists), func(list column.Value) bool { return list.Null })
-	switch len(present) {
-	case 0:
-		return lists[0]
-	case 1:
-		return present[0]
+// take quadratic time. lists must not be empty. It is read twice instead of collected, because a Value takes hundreds of
+// bytes, however short its list is. MergeLists fails only if ctx ends.
+func MergeLists(ctx context.Context, how schema.Strategy, lists iter.Seq[column.Value]) (column.Value, error) {
+	var last column.Value // the last list that is not NULL, if there is one
+	present, total := 0, 0
+	for list := range lists {
+		if !list.Null {
+			last, present, total = list, present+1, total+list.List.N
+		} else if present == 0 {
+			last = list
+		}
 	}
-	total := 0
-	for _, list := range present {
-		total += list.List.N
+	if present < 2 {
+		return last, nil
 	}
-	out := column.New(lists[0].Type.Elem(), total)
-	for _, list := range present {
-		for i := range list.List.N {
+	out := column.New(last.Type.Elem(), total)
+	for list := range lists {
+		for i := 0; !list.Null && i < list.List.N; i++ {
 			out.Append(list.List.Value(i))
 		}
 	}
 	if how == schema.Union {
-		out = withoutDuplicates(out)
+		out = withoutDuplicates(ctx, out)
 	}
-	return column.Value{Type: lists[0].Type, List: out}
+	if ctx.Err() != nil {
+		return column.Value{}, sqlerr.Canceled(ctx)
+	}
+	return column.Value{Type: last.Type, List: out}, nil
 }
 
 // MaxMergedArrayBytes limits the size to which Append and Union grow an array, because every version of the row
@@ -125,8 +132,9 @@ func arrayBytes(array column.Value) int {
 	return size
 }
 
-// withoutDuplicates returns the first occurrence of each value of v, including NULL, in the order of v.
-func withoutDuplicates(v *column.Vector) *column.Vector {
+// withoutDuplicates returns the first occurrence of each value of v, including NULL, in the order of v. It
+// returns nil if ctx ends.
+func withoutDuplicates(ctx context.Context, v *column.Vector) *column.Vector {
 	compare := func(a, b int32) int {
 		switch x, y := v.Value(int(a)), v.Value(int(b)); {
 		case x.Null && y.Null:
@@ -143,7 +151,15 @@ func withoutDuplicates(v *column.Vector) *column.Vector {
 	for i := range rows {
 		rows[i] = int32(i)
 	}
-	slices.SortFunc(rows, func(a, b int32) int { return cmp.Or(compare(a, b), cmp.Compare(a, b)) })
+	slices.SortFunc(rows, func(a, b int32) int {
+		if ctx.Err() != nil {
+			return 0 // equal elements end the sort in linear time
+		}
+		return cmp.Or(compare(a, b), cmp.Compare(a, b))
+	})
+	if ctx.Err() != nil {
+		return nil
+	}
 	rows = slices.CompactFunc(rows, func(a, b int32) bool { return compare(a, b) == 0 })
 	slices.Sort(rows)
 	out := column.New(v.Type, len(rows))

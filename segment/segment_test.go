@@ -5,6 +5,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -243,8 +244,11 @@ func TestUnionOfLongLists(t *testing.T) {
 		list.List.Append(column.IntValue(schema.Int32, n-i))
 	}
 	list.List.AppendNull()
-	got := MergeLists(schema.Union, column.NullValue(list.Type), list, list).List
-	if got.N != n+1 || got.Value(0).I != n || got.Value(n-1).I != 1 || !got.IsNull(n) {
+	merged, err := MergeLists(t.Context(), schema.Union, slices.Values([]column.Value{column.NullValue(list.Type), list, list}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := merged.List; got.N != n+1 || got.Value(0).I != n || got.Value(n-1).I != 1 || !got.IsNull(n) {
 		t.Errorf("got %d elements, of which the first is %v", got.N, got.Value(0))
 	}
 }

@@ -95,7 +95,7 @@ func (u *implicitUpsert) key(dst []byte, b *column.Batch, row int) []byte {
 
 // latest merges the incoming rows that have the same key into one row, which is inserted if the key
 // is new. It returns rows itself if u is nil or no key occurs twice.
-func (u *implicitUpsert) latest(rows *column.Batch) (_ *column.Batch, err error) {
+func (u *implicitUpsert) latest(ctx context.Context, rows *column.Batch) (_ *column.Batch, err error) {
 	defer sqlerr.RecoverAbort(&err)
 	if u == nil {
 		return rows, nil
@@ -121,7 +121,7 @@ func (u *implicitUpsert) latest(rows *column.Batch) (_ *column.Batch, err error)
 	for c, v := range rows.Cols {
 		one := column.New(v.Type, out.N)
 		for g, group := range u.groups {
-			one.Append(u.mergeAll(c, v.Value(group[0]), newer[g]))
+			one.Append(u.mergeAll(ctx, c, v.Value(group[0]), newer[g]))
 		}
 		out.Cols = append(out.Cols, one)
 	}
@@ -141,25 +141,36 @@ func (u *implicitUpsert) withoutLate(values []column.Value, rows []int) (newer [
 }
 
 // mergeAll returns the value of column c after the incoming rows have been merged into old. It calls
-// sqlerr.Abort if the value would overflow.
-func (u *implicitUpsert) mergeAll(c int, old column.Value, rows []int) column.Value {
+// sqlerr.Abort if the value would overflow, or if ctx ends.
+func (u *implicitUpsert) mergeAll(ctx context.Context, c int, old column.Value, rows []int) column.Value {
 	if how := u.strategies[c]; how == schema.Append || how == schema.Union {
-		lists := []column.Value{old}
-		for _, i := range rows {
-			lists = append(lists, u.incoming.Cols[c].Value(i))
-		}
-		merged := segment.MergeLists(how, lists...)
-		if first := slices.IndexFunc(lists, func(list column.Value) bool { return !list.Null }); first >= 0 {
-			if err := segment.CheckMerged(&u.fields[c], how, lists[first], merged); err != nil {
-				sqlerr.Abort(err)
-			}
-		}
-		return merged
+		return u.mergeLists(ctx, c, old, rows)
 	}
 	for _, i := range rows {
 		old = u.merged(c, old, u.incoming.Cols[c].Value(i))
 	}
 	return old
+}
+
+// mergeLists is mergeAll for the strategies that combine arrays.
+func (u *implicitUpsert) mergeLists(ctx context.Context, c int, old column.Value, rows []int) column.Value {
+	how, incoming := u.strategies[c], u.incoming.Cols[c]
+	for ; old.Null && len(rows) > 0; rows = rows[1:] { // the limit on growth applies from the first array on
+		old = incoming.Value(rows[0])
+	}
+	merged, err := segment.MergeLists(ctx, how, func(yield func(column.Value) bool) {
+		more := yield(old)
+		for i := 0; more && i < len(rows); i++ {
+			more = yield(incoming.Value(rows[i]))
+		}
+	})
+	if err == nil {
+		err = segment.CheckMerged(&u.fields[c], how, old, merged)
+	}
+	if err != nil {
+		sqlerr.Abort(err)
+	}
+	return merged
 }
 
 func (u *implicitUpsert) merged(c int, old, fresh column.Value) column.Value {
@@ -200,7 +211,7 @@ func (u *implicitUpsert) mergeIntoStored(ctx *fn.Context, found *column.Batch) *
 			case c < 2 || c >= 2+len(u.strategies):
 				next.AppendFrom(v, i)
 			default:
-				next.Append(u.mergeAll(c-2, v.Value(i), rows))
+				next.Append(u.mergeAll(ctx, c-2, v.Value(i), rows))
 			}
 		}
 		out.Cols = append(out.Cols, next)

@@ -241,7 +241,7 @@ func (c *onConflict) resolve(ex *stmt.Execution, w *tableWriter, params []column
 	if err := keys.CheckNotNull(); err != nil {
 		return err
 	}
-	one, err := c.implicit.latest(rows)
+	one, err := c.implicit.latest(ex.Ctx, rows)
 	if err != nil {
 		return err
 	}

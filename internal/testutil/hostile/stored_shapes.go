@@ -18,6 +18,12 @@ const idle = "SELECT pg_sleep(3)"
 // raiseLimit is a step that lets a statement have nearly the whole pool of a process with 1 GiB.
 const raiseLimit = "SET memory_limit = '400MB'"
 
+// partialUpsert returns the step that creates t(k, a), whose arrays are merged with the given strategy.
+func partialUpsert(strategy string) string {
+	return "CREATE TABLE t (k int PRIMARY KEY, a int[]) WITH (mode = partial_upsert, " +
+		`config = '{"upsertConfig": {"partialUpsertStrategies": {"a": "` + strategy + `"}}}')`
+}
+
 func steps(list ...string) string { return strings.Join(list, Then) }
 
 // withView returns the steps that create a live view over rows of t(n, k, d), and seal them.
@@ -201,6 +207,10 @@ var StoredShapes = []Shape{
 		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
 	sized("versions of one key", 2000, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING",
 		"PUT INTO t SELECT 1 FROM public.numbers, generate_series(1, #)", raiseLimit, "SELECT count(*) FROM t FOR SYSTEM_TIME ALL")),
+	sized("appended empty arrays", 220, steps(partialUpsert("APPEND"), raiseLimit,
+		"INSERT INTO t SELECT 1, '{}' FROM public.numbers, generate_series(1, #)")),
+	sized("union of many arrays", 700, steps(partialUpsert("UNION"),
+		"INSERT INTO t SELECT 1, array_agg(n * 1000 + i) FROM public.numbers, generate_series(1, #) i GROUP BY n")),
 	sized("descending periods", 400_000, steps(bitemporal,
 		"INSERT INTO t SELECT 1, '', date '5000-01-01' - 2 * i, date '5000-01-02' - 2 * i FROM generate_series(1, #) i")),
 	sized("row in many gaps", 3000, steps(bitemporal,

@@ -150,14 +150,18 @@ func (b Bucket) CommitCount() (n int) {
 }
 
 // VisibleAt returns the ascending row ranges visible at a commit: all rows written by then that
-// were not rolled back.
+// were not rolled back. Its cost depends on the rollbacks that shape those ranges, and not on all others,
+// because a query over the history calls it for each rollback.
 func (b Bucket) VisibleAt(commit uint64) []SeqRange {
 	var out []SeqRange
 	end := b.RowsAt(commit)
-	for _, r := range slices.Backward(b.Rollbacks()) {
-		if r.Commit > commit {
-			continue
+	for earlier := b.loggedRollbacks(); ; {
+		n := sort.Search(len(earlier), func(i int) bool { return earlier[i].Commit > commit })
+		if n == 0 {
+			break
 		}
+		r := b.inLayout(earlier[n-1])
+		earlier = earlier[:n-1]
 		if r.FirstSeq < end {
 			out = append(out, SeqRange{r.FirstSeq, end})
 		}
@@ -228,11 +232,27 @@ func (b Bucket) Rollbacks() []Rollback {
 	if b.table == nil || b.table.layouts == nil {
 		return b.past().rollbacks
 	}
-	out := slices.Clone(b.table.Bucket(0).past().rollbacks) // only bucket 0 exists in every layout
+	out := slices.Clone(b.loggedRollbacks())
 	for i := range out {
-		out[i].FirstSeq = b.RowsAt(out[i].Commit - 1)
+		out[i] = b.inLayout(out[i])
 	}
 	return out
+}
+
+// loggedRollbacks is like Rollbacks, but each FirstSeq is valid only after inLayout.
+func (b Bucket) loggedRollbacks() []Rollback {
+	if b.table == nil || b.table.layouts == nil {
+		return b.past().rollbacks
+	}
+	return b.table.Bucket(0).past().rollbacks // only bucket 0 exists in every layout
+}
+
+// inLayout returns an element of loggedRollbacks with the FirstSeq that it has in b.
+func (b Bucket) inLayout(r Rollback) Rollback {
+	if b.table.layouts != nil {
+		r.FirstSeq = b.RowsAt(r.Commit - 1)
+	}
+	return r
 }
 
 // SystemMicros is State.SystemMicros for the bucket's table.

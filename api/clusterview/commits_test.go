@@ -2,6 +2,7 @@ package clusterview
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -166,5 +167,28 @@ func TestLongRuns(t *testing.T) {
 	}
 	if !slices.Equal(slices.Collect(tab.Bucket(0).CommitRows(0)), spans) || tab.Bucket(0).CommitCount() != 800 {
 		t.Error("the list of the table's commits is wrong")
+	}
+}
+
+// A query over the history calls VisibleAt for each rollback, and an owner can TRUNCATE a table any number of times.
+func TestVisibleAtSkipsOtherRollbacks(t *testing.T) {
+	const commits = 2000
+	table := &pb.Table{Id: 7, Layouts: []*pb.BucketLayout{{Buckets: 2}, {Id: 1, Buckets: 1}}}
+	changes := []*pb.Change{{Entity: &pb.Change_Table{Table: table}}}
+	for n := uint64(1); n <= commits; n++ { // each commit truncates the table and writes a row
+		tc := &pb.TableCommit{TableId: 7, FirstSeq: n - 1, EndSeq: n, Rollback: clusterstate.RollbackToEmpty}
+		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: n, Index: n, Tables: []*pb.TableCommit{tc}}}})
+	}
+	bucket := newState().apply(&pb.WatchEvent{Index: commits, Changes: changes}).Tables[7].Bucket(0)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for n := uint64(1); n < commits; n++ {
+		if got := bucket.VisibleAt(n); !slices.Equal(got, []SeqRange{{n - 1, n}}) {
+			t.Fatalf("commit %d: got %v", n, got)
+		}
+	}
+	runtime.ReadMemStats(&after)
+	if got := (after.TotalAlloc - before.TotalAlloc) / commits; got > commits {
+		t.Errorf("a call allocates %d bytes", got)
 	}
 }

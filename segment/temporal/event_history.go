@@ -134,6 +134,9 @@ func (rp *replay) history(events []event) {
 	sys := rp.r.q.System
 	for e := range sys.Epochs {
 		epoch, end := &sys.Epochs[e], sys.To
+		if rp.err == nil {
+			rp.err = rp.r.poll() // an epoch passes over all events, even if it applies none
+		}
 		if epoch.Commit >= sys.To || rp.err != nil {
 			break
 		}

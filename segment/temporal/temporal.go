@@ -22,6 +22,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // Event operations, as stored in Columns.Op.
@@ -201,6 +202,17 @@ type System struct {
 	// the commit ends only the affected part of the interval, so earlier versions appear split at
 	// boundaries that later commits introduced.
 	PerCommit bool
+}
+
+// Bytes returns the memory of the epochs. s may be nil.
+func (s *System) Bytes() (n int64) {
+	if s == nil {
+		return 0
+	}
+	for i := range s.Epochs {
+		n += offheap.BytesOf[Rows](cap(s.Epochs[i].Seen))
+	}
+	return n + offheap.BytesOf[Epoch](cap(s.Epochs))
 }
 
 // Extra is a computed system column.

@@ -829,4 +829,13 @@ func TestCancelWithinOneKey(t *testing.T) {
 			t.Errorf("keys %v: got %v", keys, err)
 		}
 	}
+	// Each of these epochs passes over all events, and applies none.
+	sys := &System{To: 1000}
+	for commit := range sys.To - 1 {
+		sys.Epochs = append(sys.Epochs, Epoch{Commit: commit + 1, Next: events})
+	}
+	q := &Query{Seen: []Rows{{0, events}}, System: sys, Valid: Always, Commits: h, Canceled: func() error { return io.EOF }}
+	if _, err := h.table.Resolve(h.segs, q); !errors.Is(err, io.EOF) {
+		t.Errorf("many epochs: got %v", err)
+	}
 }

@@ -1,6 +1,7 @@
 package visibility
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -96,7 +97,10 @@ func (f *temporalFilter) resolveTimes(in Scan) (*plan.Leaf, []segment.Segment, e
 	if leaf.Temporal.System.Expired {
 		return f.expirableRows(fctx, leaf, table, segs)
 	}
-	r, out := f.newRead(in, table)
+	r, out, err := f.newRead(in, table)
+	if err != nil {
+		return nil, nil, err
+	}
 	for _, b := range r.buckets {
 		b.index = f.find(table.Def, b.ID)
 	}
@@ -166,7 +170,7 @@ type bucketRead struct {
 // newRead prepares one temporal.Query for each hash bucket that has rows in the scan. It also
 // returns a non-temporal copy of the scan's leaf plan, to run over the row versions that those
 // queries produce.
-func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf) {
+func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRead, *plan.Leaf, error) {
 	r := &temporalRead{Scan: in, st: f.env.View.State(), def: table.Def, cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
 	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
@@ -183,6 +187,10 @@ func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 		}
 		b := &bucketRead{Bucket: bucket, query: q, events: byBucket[bucket.ID]}
 		f.setSystemTime(&b.query, bucket, asked.System, asked.Base)
+		// Each bucket has an epoch for each TRUNCATE of the table.
+		if err := cmp.Or(in.Eval.Canceled(), q.Reserve(b.query.System.Bytes())); err != nil {
+			return nil, nil, err
+		}
 		if slices.ContainsFunc(b.events, isUncommitted) {
 			b.query.Seen = append(b.query.Seen, temporal.Rows{From: uncommittedSeq, To: math.MaxInt64})
 		}
@@ -191,7 +199,7 @@ func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 		}
 		r.buckets = append(r.buckets, b)
 	}
-	return r, &out
+	return r, &out, nil
 }
 
 // timePerEvent is roughly what indexing or resolving one event costs.

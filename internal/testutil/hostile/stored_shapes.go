@@ -207,6 +207,8 @@ var StoredShapes = []Shape{
 		"SELECT count(*) FROM t FOR SYSTEM_TIME ALL FOR VALID_TIME ALL")),
 	sized("versions of one key", 2000, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING",
 		"PUT INTO t SELECT 1 FROM public.numbers, generate_series(1, #)", raiseLimit, "SELECT count(*) FROM t FOR SYSTEM_TIME ALL")),
+	repeated("truncated history", 1200, steps("CREATE TABLE t (k int, KEY (k)) WITH SYSTEM VERSIONING", "PUT INTO t TABLE public.numbers",
+		"ALTER TABLE t SET (buckets = 128)", "%s", "SELECT count(*) FROM t FOR SYSTEM_TIME ALL"), "TRUNCATE t", Then),
 	sized("appended empty arrays", 220, steps(partialUpsert("APPEND"), raiseLimit,
 		"INSERT INTO t SELECT 1, '{}' FROM public.numbers, generate_series(1, #)")),
 	sized("union of many arrays", 700, steps(partialUpsert("UNION"),

@@ -1,5 +1,11 @@
 package temporal
 
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
+)
+
 // coverSet holds, for every key, the set of valid-time intervals that newer events cover (see
 // cover). It contains no per-key pointers, so its memory can spill to disk. A key takes 16 bytes
 // while it has a single span. Keys with more spans use lists in shared chunks, with capacities that
@@ -15,6 +21,7 @@ type coverSet struct {
 	// stores the location of the next in its first element. Locations are encoded by spanList.pack.
 	unused [32]Span
 	pair   [2]Span // scratch space for adding an interval to a key that has no list yet
+	parts  []Span  // reusable buffer for the results of take
 	// err is the first allocation failure. Later results of take are meaningless.
 	err error
 }
@@ -69,6 +76,16 @@ func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 		c.recycle(full)
 	}
 	many := cover{more: c.spans(l), last: l.hint}
+	if l.n > maxUnreservedParts {
+		// The list may have spilled, and s may span all of its gaps.
+		if n := many.find(s.To) - many.find(s.From) + 2; n > cap(dst)-len(dst) {
+			n = max(n, 2*cap(dst))
+			if c.err = c.r.reserveTemporary(offheap.BytesOf[Span](n)); c.err != nil {
+				return dst
+			}
+			dst = slices.Grow(dst, n)
+		}
+	}
 	if dst = many.takeMore(s, dst); len(many.more) == 0 {
 		*at = many.one
 		c.recycle(l)
@@ -78,6 +95,9 @@ func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 	*at = l.pack()
 	return dst
 }
+
+// maxUnreservedParts is the length of a list up to which take does not reserve its result.
+const maxUnreservedParts = 1 << 14
 
 // Chunks double in size from minChunkSpans, up to chunkDoublings times.
 const minChunkSpans, chunkDoublings = 16, 16

@@ -63,23 +63,23 @@ func (r *resolver) advance(base *cacheEntry, of []sourceKey) (*result, error) {
 		w := &walks[i]
 		at := slices.IndexFunc(base.of, func(sk sourceKey) bool { return sk.sameSource(&of[i]) })
 		if at < 0 {
-			w.open(s, nil)
+			w.open(r, s, nil)
 			continue
 		}
-		if err := r.reserve(int64(len(base.result.of[at].cuts)) * fragmentBytes); err != nil {
+		w.open(r, s, &base.result.of[at])
+		if err := w.reserve(len(base.result.of[at].cuts)); err != nil {
 			return nil, err
 		}
 		lo, hi, err := s.ix.prepareKeys(list)
 		if err != nil {
 			return nil, err
 		}
-		w.open(s, &base.result.of[at])
 		w.invalidate(keys, list[lo:hi], base.result.of[at].cuts)
 	}
 	if err := r.eachKeyRange(len(list), func(lo, hi int) error { return r.walkKeys(list[lo:hi], walks) }); err != nil {
 		return nil, err
 	}
-	return resultOf(walks), nil
+	return resultOf(walks)
 }
 
 // walkKeys visits each key's events newest first and finds the parts of their valid-time periods
@@ -92,6 +92,7 @@ func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 	}
 	events = sortEvents(events)
 	var c cover
+	var parts []Span
 	for i, e := range slices.Backward(events) {
 		if i == len(events)-1 || events[i+1].key != e.key {
 			c = cover{more: c.more[:0]} // reuse the previous key's buffer
@@ -101,8 +102,10 @@ func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 		}
 		w := &walks[e.source]
 		if span, ok := w.extent(Span{e.from, e.to}); ok {
-			w.parts = c.take(span, w.parts[:0])
-			w.record(e.doc, span, int64(e.op))
+			parts = c.take(span, parts[:0])
+			if err := w.record(e.doc, span, int64(e.op), parts); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

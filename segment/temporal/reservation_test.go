@@ -3,6 +3,7 @@ package temporal
 import (
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
@@ -38,6 +39,15 @@ func limitTo(limit int64) func(int64) error {
 	}
 }
 
+// allocatedBy returns the bytes that f allocates, including garbage.
+func allocatedBy(f func()) int64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return int64(after.TotalAlloc - before.TotalAlloc)
+}
+
 // A replay must reserve the memory of its actual batches, which depends on how the events are spread over the keys.
 func TestReplayReservesItsBatches(t *testing.T) {
 	replay := func(events, keys int, limit int64) error {
@@ -56,5 +66,36 @@ func TestReplayReservesItsBatches(t *testing.T) {
 	}
 	if err := replay(events, 1, int64(events)*eventBytes*7/4); !errors.Is(err, errOverLimit) {
 		t.Errorf("one key: got %v", err)
+	}
+}
+
+// Newer events can cut an old one into any number of fragments, which must be reserved before they exist.
+func TestFragmentsAreReservedInAdvance(t *testing.T) {
+	const events = 200_000
+	for _, keys := range []int{1, 1000} {
+		h := periodHistory(t, events, func(i int) temporaltest.Event {
+			if i < keys {
+				return temporaltest.Event{Key: i, To: 2 * events, Commit: 1}
+			}
+			from := int64(2 * (events - i))
+			return temporaltest.Event{Key: i % keys, From: from, To: from + 1, Commit: 1}
+		})
+		h.resetTable(tinyMemory(t, 300)) // the covers spill
+		defer h.table.Release()
+		if err := h.table.Index(h.segs, &Query{}); err != nil {
+			t.Fatal(err)
+		}
+		var err error
+		resolve := func(limit int64) int64 {
+			q := &Query{Seen: []Rows{{0, events}}, Valid: Always, Reserve: limitTo(limit), UnderPressure: func(int64) bool { return true }}
+			return allocatedBy(func() { _, err = h.table.Resolve(h.segs, q) })
+		}
+		const scanBytes = 64 // for each row of a batch, including garbage
+		if got := resolve(1 << 20); !errors.Is(err, errOverLimit) || got > events*scanBytes+6<<20 {
+			t.Errorf("%d keys: allocated %d bytes with a limit of 1 MiB (error: %v)", keys, got, err)
+		}
+		if resolve(3 * events * fragmentBytes); err != nil {
+			t.Errorf("%d keys: %v", keys, err)
+		}
 	}
 }

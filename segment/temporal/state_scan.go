@@ -28,16 +28,16 @@ func (r *resolver) state() (*result, error) {
 	covers, walks := &coverSet{r: r, keys: spans}, make([]walk, len(r.sources))
 	for i, s := range r.sources {
 		w := &walks[i]
-		w.open(s, nil)
+		w.open(r, s, nil)
 		if err := w.run(covers); err != nil {
 			return nil, err
 		}
-		w.from, w.to, w.ops, w.docs, w.byKey = nil, nil, nil, nil, nil
-		if err := r.reserve(int64(len(w.known)) * fragmentBytes); err != nil {
+		w.from, w.to, w.ops, w.docs, w.byKey, w.cuts = nil, nil, nil, nil, nil, nil
+		if err := w.joinBatches(); err != nil {
 			return nil, err
 		}
 	}
-	return resultOf(walks), nil
+	return resultOf(walks)
 }
 
 func byDoc(a, b fragment) int {
@@ -46,12 +46,17 @@ func byDoc(a, b fragment) int {
 
 // walk scans one source newest first and accumulates its result.
 type walk struct {
+	r             *resolver
 	s             *source
 	whole, closed column.Bitmap
 	// Both lists hold fragments, the visible parts of partly superseded events. New fragments are
 	// appended to cuts, unsorted. known holds the earlier ones, sorted by document.
-	cuts, known   []fragment
-	parts         []Span
+	cuts, known []fragment
+	// batches holds the sorted fragments of each batch, newest first, until the scan joins them to known.
+	batches [][]fragment
+	// reserved is the number of fragments whose memory is reserved. Newer events can cut one event into any
+	// number of fragments, so each list is reserved before it is allocated.
+	reserved      int
 	from, to, ops []int64
 	docs          []uint32
 	byKey         [][]uint32 // the batch's documents, partitioned by key range
@@ -60,8 +65,8 @@ type walk struct {
 // open prepares the walk to scan s. For an incremental update, known is an earlier result for s,
 // and the walk starts with copies of that result's bitmaps (whole and closed) but without its
 // fragments. Otherwise known is nil.
-func (w *walk) open(s *source, known *sourceResult) {
-	w.s, w.whole = s, column.NewBitmap(int(s.docs))
+func (w *walk) open(r *resolver, s *source, known *sourceResult) {
+	w.r, w.s, w.whole = r, s, column.NewBitmap(int(s.docs))
 	if s.to == nil {
 		w.closed = column.NewBitmap(int(s.docs))
 	}
@@ -69,6 +74,52 @@ func (w *walk) open(s *source, known *sourceResult) {
 		putBits(w.whole, known.whole)
 		putBits(w.closed, known.closed)
 	}
+}
+
+// reserve sets the walk's reservation to the size of its lists of fragments plus room for more fragments.
+func (w *walk) reserve(more int) error {
+	n := cap(w.cuts) + cap(w.known) + more
+	for _, b := range w.batches {
+		n += cap(b)
+	}
+	if w.r.q.Reserve != nil && n != w.reserved {
+		if err := w.r.q.Reserve(int64(n-w.reserved) * fragmentBytes); err != nil {
+			return err
+		}
+	}
+	w.reserved = n
+	return nil
+}
+
+// growCuts makes room for n more fragments in w.cuts.
+func (w *walk) growCuts(n int) error {
+	if len(w.cuts)+n <= cap(w.cuts) {
+		return nil
+	}
+	size := max(len(w.cuts)+n, cap(w.cuts)*5/4+64)
+	if err := w.reserve(size); err != nil {
+		return err
+	}
+	w.cuts = append(make([]fragment, 0, size), w.cuts...)
+	return w.reserve(0)
+}
+
+// joinBatches moves the fragments of all batches to w.known.
+func (w *walk) joinBatches() error {
+	if len(w.batches) == 1 {
+		w.known, w.batches = w.batches[0], nil
+		return w.reserve(0)
+	}
+	n := 0
+	for _, b := range w.batches {
+		n += len(b)
+	}
+	if err := w.reserve(n); err != nil {
+		return err
+	}
+	slices.Reverse(w.batches)
+	w.known, w.batches = slices.Concat(w.batches...), nil
+	return w.reserve(0)
 }
 
 // putBits overwrites the start of dst with the bits of b, dropping the bits that do not fit. b may
@@ -83,21 +134,33 @@ func putBits(dst column.Bitmap, b *roaring.Bitmap) {
 }
 
 // resultOf builds a result from finished scans, one per source segment.
-func resultOf(walks []walk) *result {
+func resultOf(walks []walk) (*result, error) {
 	res := &result{of: make([]sourceResult, len(walks))}
 	for i := range walks {
 		w := &walks[i]
-		res.of[i].whole, res.of[i].closed, res.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), merge(w.known, w.cuts)
+		if len(w.known) > 0 && len(w.cuts) > 0 {
+			if err := w.reserve(len(w.known) + len(w.cuts)); err != nil {
+				return nil, err
+			}
+		}
+		w.known, w.cuts = merge(w.known, w.cuts), nil
+		if err := w.reserve(0); err != nil {
+			return nil, err
+		}
+		res.of[i].whole, res.of[i].closed, res.of[i].cuts = bitmapOf(w.whole), bitmapOf(w.closed), w.known
 	}
-	return res
+	return res, nil
 }
 
 // merge combines two lists of event fragments into one that is sorted by document. The first list
-// must already be sorted. The second is sorted in place.
+// must already be sorted. The second is sorted in place. If either list is empty, merge returns the other.
 func merge(known, cuts []fragment) []fragment {
 	slices.SortFunc(cuts, byDoc)
 	if len(known) == 0 {
 		return cuts
+	}
+	if len(cuts) == 0 {
+		return known
 	}
 	out := make([]fragment, 0, len(known)+len(cuts))
 	for _, c := range cuts {
@@ -168,18 +231,22 @@ func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
 			if err := covers.r.poll(); err != nil {
 				return err
 			}
-			w.document(covers, d, int(d)-first)
+			if err := w.document(covers, d, int(d)-first); err != nil {
+				return err
+			}
 		}
 	}
-	w.order(first, len(docs))
-	return covers.err
+	return w.order(first, len(docs))
 }
 
-// order moves the event fragments found in the documents [first, first+n) from w.cuts to the front
-// of w.known, sorted by document. The fragments of each document must be adjacent in w.cuts.
-func (w *walk) order(first, n int) {
+// order moves the event fragments found in the documents [first, first+n) from w.cuts to
+// w.batches, sorted by document. The fragments of each document must be adjacent in w.cuts.
+func (w *walk) order(first, n int) error {
 	if len(w.cuts) == 0 {
-		return
+		return nil
+	}
+	if err := w.reserve(len(w.cuts)); err != nil {
+		return err
 	}
 	at := make([]uint32, n) // per document: 1 + the index of its first fragment
 	for i, c := range w.cuts {
@@ -187,7 +254,7 @@ func (w *walk) order(first, n int) {
 			at[int(c.doc)-first] = uint32(i) + 1
 		}
 	}
-	out := make([]fragment, 0, len(w.cuts)+len(w.known))
+	out := make([]fragment, 0, len(w.cuts))
 	for _, i := range at {
 		if i == 0 {
 			continue
@@ -198,7 +265,8 @@ func (w *walk) order(first, n int) {
 		}
 		out = append(out, w.cuts[i-1:end]...)
 	}
-	w.known, w.cuts = append(out, w.known...), w.cuts[:0]
+	w.batches, w.cuts = append(w.batches, out), w.cuts[:0]
+	return nil
 }
 
 func (w *walk) read(first uint32, n int) error {
@@ -220,7 +288,7 @@ func (w *walk) read(first uint32, n int) error {
 }
 
 // document processes doc, whose values are at index i of the batch buffers.
-func (w *walk) document(covers *coverSet, doc uint32, i int) {
+func (w *walk) document(covers *coverSet, doc uint32, i int) error {
 	span, op := Span{From: w.from[i]}, int64(Put)
 	if w.s.to != nil {
 		span.To = w.to[i]
@@ -228,10 +296,14 @@ func (w *walk) document(covers *coverSet, doc uint32, i int) {
 	if w.s.op != nil {
 		op = w.ops[i]
 	}
-	if span, ok := w.extent(span); ok {
-		w.parts = covers.take(w.s.keys[doc], span, w.parts[:0])
-		w.record(doc, span, op)
+	span, ok := w.extent(span)
+	if !ok {
+		return nil
 	}
+	if covers.parts = covers.take(w.s.keys[doc], span, covers.parts[:0]); covers.err != nil {
+		return covers.err
+	}
+	return w.record(doc, span, op, covers.parts)
 }
 
 // extent returns the span in which an event supersedes older ones, or false if it is empty.
@@ -242,19 +314,23 @@ func (w *walk) extent(span Span) (Span, bool) {
 	return span, span.From < span.To // defensive: stored events never have an empty interval
 }
 
-// record adds an event to the result. w.parts holds the parts of span that no newer event covers.
-func (w *walk) record(doc uint32, span Span, op int64) {
+// record adds an event to the result. parts holds the parts of span that no newer event covers.
+func (w *walk) record(doc uint32, span Span, op int64, parts []Span) error {
 	switch {
-	case len(w.parts) == 0 || op == Delete:
+	case len(parts) == 0 || op == Delete:
 	case op == Close:
 		w.closed.Set(int(doc))
-	case len(w.parts) == 1 && w.parts[0] == span:
+	case len(parts) == 1 && parts[0] == span:
 		w.whole.Set(int(doc))
 	default:
-		for _, p := range w.parts {
+		if err := w.growCuts(len(parts)); err != nil {
+			return err
+		}
+		for _, p := range parts {
 			w.cuts = append(w.cuts, fragment{doc: doc, from: p.From, to: p.To})
 		}
 	}
+	return nil
 }
 
 // within filters a result for all valid time to the rows that overlap Query.Valid.

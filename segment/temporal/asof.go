@@ -18,7 +18,7 @@ func (r *resolver) asOf(at int64) (*result, error) {
 		if s.op == nil || won[i] == nil {
 			continue
 		}
-		if err := dropOthers(s, won[i], Put); err != nil {
+		if err := r.dropOthers(s, won[i], Put); err != nil {
 			return nil, err
 		}
 	}
@@ -103,16 +103,18 @@ func (s *source) newest(from uint32, sel, seen, won column.Bitmap) (met int) {
 }
 
 // dropOthers clears the documents whose operation is not op.
-func dropOthers(s *source, docs column.Bitmap, op int64) error {
-	list := docs.Positions(0, nil)
-	ops := make([]int64, len(list))
-	if err := s.op.gather(list, ops); err != nil {
-		return err
-	}
-	for i, d := range list {
-		if ops[i] != op {
-			docs.Clear(int(d))
+func (r *resolver) dropOthers(s *source, docs column.Bitmap, op int64) error {
+	var ops []int64
+	return r.eachBlock(docs, func(list []uint32) error {
+		ops = sized(ops, len(list))
+		if err := s.op.gather(list, ops); err != nil {
+			return err
 		}
-	}
-	return nil
+		for i, d := range list {
+			if ops[i] != op {
+				docs.Clear(int(d))
+			}
+		}
+		return nil
+	})
 }

@@ -5,36 +5,52 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/temporal/offheap"
 )
 
 // Changed compares two table versions, given as their sets of visible rows a and b. It returns the
 // sorted IDs of the keys that have a row in only one of the sets. All other keys have the same
 // state in both versions. It also returns the affected valid-time spans of each key, or nil for all
-// time.
-func (t *Table) Changed(segs []segment.Segment, own uint64, a, b []Rows) ([]uint32, [][]Span, error) {
+// time. It uses only q.Own, q.Reserve and q.Canceled.
+func (t *Table) Changed(segs []segment.Segment, q *Query, a, b []Rows) ([]uint32, [][]Span, error) {
 	rows := differing(a, b)
 	if len(rows) == 0 {
 		return []uint32{}, nil, nil
 	}
-	r := t.newResolver(&Query{Seen: rows, Own: own})
+	r := t.newResolver(&Query{Seen: rows, Own: q.Own, Reserve: q.Reserve, Canceled: q.Canceled})
 	defer r.close()
 	if err := r.openAll(segs); err != nil {
 		return nil, nil, err
 	}
-	set, docs := column.NewBitmap(r.keys), make([][]uint32, len(r.sources))
+	set, docs, found := column.NewBitmap(r.keys), make([][]uint32, len(r.sources)), 0
 	for i, s := range r.sources {
 		live := s.live
 		if live == nil {
 			live = column.NewBitmap(int(s.docs))
 			live.SetAll(int(s.docs))
 		}
-		docs[i] = live.Positions(0, nil)
-		for _, d := range docs[i] {
-			set.Set(int(s.keys[d]))
+		err := r.eachBlock(live, func(list []uint32) error {
+			for _, d := range list {
+				set.Set(int(s.keys[d]))
+			}
+			if found += len(list); found <= maxSpanRows {
+				docs[i] = append(docs[i], list...)
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, nil, err
 		}
 	}
-	keys := set.Positions(0, []uint32{})
-	parts, err := r.partsOf(keys, docs)
+	n := set.Count()
+	if err := r.reserve(offheap.BytesOf[uint32](n)); err != nil {
+		return nil, nil, err
+	}
+	keys := set.Positions(0, make([]uint32, 0, n))
+	if found > maxSpanRows || t.cols.Forward() {
+		return keys, nil, nil
+	}
+	parts, err := r.partsOf(keys, docs, found)
 	return keys, parts, err
 }
 

@@ -95,18 +95,24 @@ func (c *clipper) open(won []column.Bitmap) error {
 		for _, m := range s.times[:s.blocks()] {
 			c.known = Span{min(c.known.From, m.minEnd), max(c.known.To, m.maxStart)}
 		}
-		c.docs = won[i].Positions(0, c.docs[:0])
-		if len(c.docs) == 0 {
-			continue
-		}
-		if err := c.read(s); err != nil {
+		if err := c.r.eachBlock(won[i], func(docs []uint32) error { return c.add(i, docs) }); err != nil {
 			return err
 		}
-		for j, d := range c.docs {
-			key := s.keys[d]
-			c.list = append(c.list, winner{Span: Span{c.starts[j], c.ends[j]}, seq: c.seqs[j], key: key, doc: d, source: int32(i)})
-			c.of[key] = uint32(len(c.list))
-		}
+	}
+	return nil
+}
+
+// add appends events of source i to c.list.
+func (c *clipper) add(i int, docs []uint32) error {
+	s := c.r.sources[i]
+	c.docs = append(c.docs[:0], docs...)
+	if err := c.read(s); err != nil {
+		return err
+	}
+	for j, d := range docs {
+		key := s.keys[d]
+		c.list = append(c.list, winner{Span: Span{c.starts[j], c.ends[j]}, seq: c.seqs[j], key: key, doc: d, source: int32(i)})
+		c.of[key] = uint32(len(c.list))
 	}
 	return nil
 }

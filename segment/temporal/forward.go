@@ -30,20 +30,30 @@ func (r *resolver) forwardWithin(all *result) (*result, error) {
 			if err != nil {
 				return nil, err
 			}
-			docs := in.Positions(0, nil)
-			starts := make([]int64, len(docs))
-			if err := s.from.gather(docs, starts); err != nil {
+			if err := r.addLaterStarts(s, in, out[i]); err != nil {
 				return nil, err
-			}
-			for j, d := range docs {
-				if starts[j] > r.q.Valid.From {
-					out[i].Set(int(d))
-				}
 			}
 		}
 		res.of[i].whole = bitmapOf(out[i])
 	}
 	return res, nil
+}
+
+// addLaterStarts sets in dst the documents of set whose events start after the start of Query.Valid.
+func (r *resolver) addLaterStarts(s *source, set, dst column.Bitmap) error {
+	var starts []int64
+	return r.eachBlock(set, func(docs []uint32) error {
+		starts = sized(starts, len(docs))
+		if err := s.from.gather(docs, starts); err != nil {
+			return err
+		}
+		for j, d := range docs {
+			if starts[j] > r.q.Valid.From {
+				dst.Set(int(d))
+			}
+		}
+		return nil
+	})
 }
 
 // blockStart identifies a block and the latest relevant start time of its events.

@@ -154,16 +154,9 @@ func (ks *keySpans) list() [][]Span {
 }
 
 // partsOf reads the valid-time intervals of the given documents and groups them by key, in the
-// order of the sorted keys. docs has one list per source. It returns nil if events have no end time
-// (FORWARD tables) or there are more than maxSpanRows documents.
-func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
-	n := 0
-	for _, list := range docs {
-		n += len(list)
-	}
-	if r.t.cols.Forward() || n > maxSpanRows {
-		return nil, nil
-	}
+// order of the sorted keys. docs has one list per source, with n documents in total. The table must
+// not be a FORWARD table, whose events have no end time.
+func (r *resolver) partsOf(keys []uint32, docs [][]uint32, n int) ([][]Span, error) {
 	out := newKeySpans(keys, n)
 	for i, list := range docs {
 		s, from, to := r.sources[i], make([]int64, len(list)), make([]int64, len(list))
@@ -180,7 +173,7 @@ func (r *resolver) partsOf(keys []uint32, docs [][]uint32) ([][]Span, error) {
 	return out.list(), nil
 }
 
-// maxSpanRows limits the number of rows that partsOf reads.
+// maxSpanRows limits the number of rows whose intervals Table.Changed reads.
 const maxSpanRows = 100_000
 
 // ProbeSpans converts n probe rows to values for Query.Keys and Query.Parts: the sorted key IDs and

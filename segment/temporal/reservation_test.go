@@ -99,3 +99,24 @@ func TestFragmentsAreReservedInAdvance(t *testing.T) {
 		}
 	}
 }
+
+// The memory of a query must not grow by a list entry for each row, which nothing would have reserved.
+func TestRowsAreListedByBlock(t *testing.T) {
+	const events = 1 << 20
+	h := periodHistory(t, events, func(i int) temporaltest.Event {
+		return temporaltest.Event{Key: i, To: 2, Op: temporaltest.Op(i / (events - 1)), Commit: 1}
+	})
+	all := []Rows{{0, events}}
+	for name, run := range map[string]func(*Query) error{
+		"changed keys": func(q *Query) error { _, _, err := h.table.Changed(h.segs, q, nil, all); return err },
+		"instant":      func(q *Query) error { _, err := h.table.Resolve(h.segs, q); return err },
+		"clipped":      func(q *Query) error { q.Clip = true; _, err := h.table.Resolve(h.segs, q); return err },
+	} {
+		var reserved int64
+		var err error
+		q := &Query{Seen: all, Valid: At(1), Reserve: func(n int64) error { reserved += max(n, 0); return nil }}
+		if got := allocatedBy(func() { err = run(q) }); err != nil || got > reserved+8*events {
+			t.Errorf("%s: allocated %d bytes and reserved %d (error: %v)", name, got, reserved, err)
+		}
+	}
+}

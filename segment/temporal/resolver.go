@@ -132,6 +132,22 @@ func (r *resolver) canceled() error {
 	return r.q.Canceled()
 }
 
+// eachBlock calls f with the ascending documents of each block that has any in set. A list of a whole segment
+// would take more memory than many concurrent queries can have. f may clear those documents, but must not retain the list.
+func (r *resolver) eachBlock(set column.Bitmap, f func(docs []uint32) error) error {
+	var docs []uint32
+	from := uint32(0)
+	for block := range slices.Chunk(set, column.Words(segment.BlockRows)) {
+		if docs = block.Positions(from, docs[:0]); len(docs) > 0 {
+			if err := cmp.Or(r.canceled(), f(docs)); err != nil {
+				return err
+			}
+		}
+		from += segment.BlockRows
+	}
+	return nil
+}
+
 // scratch returns bitmaps for n documents.
 func (r *resolver) scratch(n int) (sel, tmp column.Bitmap) {
 	return r.sel[:column.Words(n)], r.tmp[:column.Words(n)]

@@ -533,7 +533,7 @@ func (h *history) checkCommit(t *testing.T, r *rand.Rand, commit uint64) {
 // checkChanged checks that Changed returns every key that differs between two commits.
 func (h *history) checkChanged(t *testing.T, a, b uint64) {
 	t.Helper()
-	keys, parts, err := h.table.Changed(h.segs, 0, h.seen(a), h.seen(b))
+	keys, parts, err := h.table.Changed(h.segs, &Query{}, h.seen(a), h.seen(b))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -560,7 +560,7 @@ func (h *history) checkChanged(t *testing.T, a, b uint64) {
 // returns.
 func (h *history) checkChanges(t *testing.T, a, b uint64) {
 	t.Helper()
-	keys, parts, err := h.table.Changed(h.segs, 0, h.seen(a), h.seen(b))
+	keys, parts, err := h.table.Changed(h.segs, &Query{}, h.seen(a), h.seen(b))
 	if err != nil {
 		t.Fatal(err)
 	}

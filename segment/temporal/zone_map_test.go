@@ -86,7 +86,7 @@ func TestZoneMapPruning(t *testing.T) {
 		want = slices.DeleteFunc(want, func(x row) bool { return key(x) != one })
 		h.same(t, "a key at a moment", h.query(t, &Query{Seen: seen, Valid: span, Clip: true, Keys: []uint32{one}}, false), want)
 	}
-	changed, parts, err := h.table.Changed(h.segs, 0, seen, before)
+	changed, parts, err := h.table.Changed(h.segs, &Query{}, seen, before)
 	if err != nil || len(changed) == 0 || len(parts) != len(changed) {
 		t.Fatalf("%d keys changed at %d times: %v", len(changed), len(parts), err)
 	}

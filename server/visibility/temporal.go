@@ -249,7 +249,7 @@ func (b *bucketRead) restrictToChanges(sys plan.TimeSpan) error {
 		first = rowsOf(b.VisibleAt(uint64(sys.From)))
 	}
 	other := rowsOf(b.VisibleAt(uint64(sys.To - 1)))
-	changed, parts, err := b.index.Changed(b.events, uncommittedSeq, first, other)
+	changed, parts, err := b.index.Changed(b.events, q, first, other)
 	if err != nil {
 		return err
 	}

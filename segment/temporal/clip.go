@@ -1,9 +1,12 @@
 package temporal
 
 import (
+	"cmp"
 	"math/bits"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // winner is the event in effect for a key, with its visible interval.
@@ -255,9 +258,12 @@ func (c *clipper) lookUp(of []winner) error {
 		if err := s.ix.preparePostings(); err != nil {
 			return err
 		}
-		c.docs = s.nearKeys(c.docs, of)
-		if err := c.applyNewerEvents(i); err != nil {
-			return err
+		c.all = s.nearKeys(c.all, of)
+		for docs := range slices.Chunk(c.all, segment.BlockRows) { // one key can have all rows of the segment
+			c.docs = append(c.docs[:0], docs...)
+			if err := cmp.Or(c.r.canceled(), c.applyNewerEvents(i)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

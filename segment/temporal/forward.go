@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // latest is the event of a key with the greatest start time up to the queried instant.
@@ -96,7 +97,7 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 			sel[i] &= w | sets[b.source][1][int(from>>6)+i]
 		}
 		docs = sel.Positions(from, docs[:0])
-		if err := r.updateLatest(best, b.source, docs, sets[b.source][1]); err != nil {
+		if err := r.updateLatest(best, b.source, docs, at, sets[b.source][1]); err != nil {
 			return nil, err
 		}
 		read += len(docs)
@@ -153,15 +154,15 @@ func undecided(best []latest, dst []uint32, last int64) []uint32 {
 	return dst
 }
 
-// updateLatest updates best, which holds the latest-starting event of each key, with the events in docs.
-// docs must be sorted.
-func (r *resolver) updateLatest(best []latest, source int, docs []uint32, closed column.Bitmap) error {
+// updateLatest updates best, which holds the latest-starting event of each key, with the events in docs
+// that start no later than at. docs must be sorted.
+func (r *resolver) updateLatest(best []latest, source int, docs []uint32, at int64, closed column.Bitmap) error {
 	s, starts := r.sources[source], make([]int64, len(docs))
 	if err := s.from.gather(docs, starts); err != nil {
 		return err
 	}
 	for j, d := range docs {
-		if b := &best[s.keys[d]]; b.source < 0 || starts[j] > b.at {
+		if b := &best[s.keys[d]]; starts[j] <= at && (b.source < 0 || starts[j] > b.at) {
 			*b = latest{starts[j], source, d, closed.Get(int(d))}
 		}
 	}
@@ -186,18 +187,10 @@ func (r *resolver) lookUp(best []latest, keys []uint32, at int64, sets [][2]colu
 		}
 		docs = slices.DeleteFunc(docs, func(d uint32) bool { return !sets[i][0].Get(int(d)) && !sets[i][1].Get(int(d)) })
 		slices.Sort(docs)
-		starts := make([]int64, len(docs))
-		if err := s.from.gather(docs, starts); err != nil {
-			return err
-		}
-		kept := docs[:0]
-		for j, d := range docs {
-			if starts[j] <= at {
-				kept = append(kept, d)
+		for part := range slices.Chunk(docs, segment.BlockRows) { // one key can have all rows of the segment
+			if err := cmp.Or(r.canceled(), r.updateLatest(best, i, part, at, sets[i][1])); err != nil {
+				return err
 			}
-		}
-		if err := r.updateLatest(best, i, kept, sets[i][1]); err != nil {
-			return err
 		}
 	}
 	return nil

@@ -120,3 +120,28 @@ func TestRowsAreListedByBlock(t *testing.T) {
 		}
 	}
 }
+
+// An index lookup returns all events of a key, whose times must be read a block at a time.
+func TestEventsOfOneKeyAreReadByBlock(t *testing.T) {
+	const keys, events = 32, 1 << 20
+	h := periodHistory(t, events, func(i int) temporaltest.Event {
+		switch {
+		case i == 0:
+			return temporaltest.Event{To: 2 * events, Commit: 1}
+		case i < keys:
+			return temporaltest.Event{Key: i, To: 2, Commit: 1}
+		}
+		return temporaltest.Event{From: events, To: events + 1, Commit: 1}
+	})
+	query := func(at int64) {
+		if _, err := h.table.Resolve(h.segs, &Query{Seen: []Rows{{0, events}}, Valid: At(at), Clip: true}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The first query builds the posting lists.
+	query(0)
+	const listBytes = 32 // the list of documents, including the garbage of its growth
+	if got := allocatedBy(func() { query(1) }); got > events*listBytes {
+		t.Errorf("allocated %d bytes", got)
+	}
+}

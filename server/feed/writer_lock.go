@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -82,7 +83,10 @@ func (l *writerLock) holdOff(f *feeder) {
 		return
 	}
 	table := locks.Table{ID: f.table.ID, Mode: clusterstate.CatchUp}
-	if _, err := l.holder.LockTables(f.ctx, []locks.Table{table}, &locks.Wait{Timeout: lockTimeout}); err != nil {
+	// The request holds the lock while it waits for this server's view, which may have stalled.
+	ctx, cancel := context.WithTimeout(f.ctx, firstHoldLimit)
+	defer cancel()
+	if _, err := l.holder.LockTables(ctx, []locks.Table{table}, &locks.Wait{Timeout: lockTimeout}); err != nil {
 		f.env.Log.Warn("could not hold off SQL writers; the stream's commit may conflict with them", "table", f.table.Name, "err", err)
 		return
 	}

@@ -119,3 +119,44 @@ func TestStuckFeederAdmitsWriters(t *testing.T) {
 		}
 	})
 }
+
+// The attempt that ends a series of conflicts may find nothing to remove. The lock must not outlast the contention then either.
+func TestContentionEndsWithoutRemovals(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		comparing, resume := make(chan bool), make(chan bool)
+		f := startFeedCluster(t, 1, func(s *Server) {
+			execute := s.feeds.Execute
+			s.feeds.Execute = func(ctx context.Context, id string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
+				if f.Leaf.Temporal != nil {
+					comparing <- true
+					<-resume
+				}
+				return execute(ctx, id, f, emit)
+			}
+		})
+		// duringComparison returns how long a statement takes while the feeder spends five seconds on its query.
+		duringComparison := func(statement string) time.Duration {
+			<-comparing
+			time.AfterFunc(5*time.Second, func() { resume <- true })
+			start := time.Now()
+			f.exec(statement)
+			return time.Since(start)
+		}
+		f.createVersioned("a (id int PRIMARY KEY)", "fed", "stream.commit_marker = day")
+		f.exec("PUT INTO a VALUES (7), (8)")
+		f.send(0, `{"id":1}`)
+		f.send(0, `{"day":"1","full":true}`)
+		duringComparison("DELETE FROM a WHERE id = 7")
+		duringComparison("DELETE FROM a WHERE id = 8")
+		if took := duringComparison("PUT INTO a VALUES (1)"); took < time.Second {
+			t.Errorf("a write after two conflicts took only %v", took)
+		}
+		time.Sleep(2 * time.Minute)
+		f.send(0, `{"id":1}`)
+		f.send(0, `{"day":"2","full":true}`)
+		if took := duringComparison("PUT INTO a VALUES (1)"); took > time.Second {
+			t.Errorf("a write waited for %v, two minutes after the last conflict", took)
+		}
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.commits WHERE message = '2'", "1\n")
+	})
+}

@@ -102,7 +102,7 @@ func (s *session) commit(c *pendingCommit) error {
 	s.committedIndex.Store(index)
 	s.env.Metrics.Steps.WithLabelValues(metrics.StepCommit).Observe(time.Since(begun).Seconds())
 	for _, mb := range c.tables {
-		if s.writers.admit(mb.f); mb.read != nil {
+		if s.writers.admit(mb.f); mb.queried {
 			mb.f.feed.contention.recordCommit()
 		}
 		s.svc.uploader.Release(mb.staged)

@@ -39,6 +39,8 @@ type microBatch struct {
 	// the control records of a Kafka transaction, depending on where a fetch has ended.
 	end  *pb.StreamPosition
 	read *readSet // the stored rows that the commit depends on, or nil
+	// queried is true if stored rows were read. read may still be nil, for example if a composition removes no keys.
+	queried bool
 
 	// For a delivery:
 	marker     marker

@@ -49,6 +49,7 @@ func fingerprint(keys *column.Batch, row int) uint64 {
 
 // beginRead returns the state as of which mb may read stored rows. It includes the session's commits.
 func (mb *microBatch) beginRead() (*clusterview.State, error) {
+	mb.queried = true
 	if f := mb.f; mb.read == nil && f.table.Model().KeepsHistory() && f.feed.contention.isHigh() {
 		f.writers.holdOff(f)
 	}

@@ -28,7 +28,7 @@ const (
 // outlives sessions, because such a conflict ends the session.
 type contention struct {
 	mu        sync.Mutex
-	conflicts int       // since the last commit with a read set
+	conflicts int       // since the last commit that read stored rows
 	until     time.Time // see contentionTime
 }
 
@@ -38,7 +38,7 @@ func (c *contention) recordConflict() {
 	c.conflicts++
 }
 
-// recordCommit records the success of a commit with a read set.
+// recordCommit records the success of a commit that has read stored rows.
 func (c *contention) recordCommit() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

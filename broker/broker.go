@@ -156,7 +156,7 @@ func New(cfg Config) *Broker {
 		heartbeatNow: make(chan struct{}, 1),
 		view:         clusterview.New(cfg.Instance.Id, cfg.Logger),
 		heartbeatErr: errors.New("not yet connected to a controller"),
-		latest:       newLatestIndexFetcher(),
+		latest:       newLatestIndexFetcher(ctx),
 		lease:        lease{origin: time.Now()},
 		rejected:     obs.NewRejectionCounter(cfg.Registerer, "http"),
 	}

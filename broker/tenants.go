@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -24,13 +25,19 @@ const missingWait = time.Second
 // index therefore covers everything that was committed before the call. A failure is not shared, because
 // it depends on the deadline of the caller that sent the request.
 type latestIndexFetcher struct {
+	ctx context.Context // ends the requests that outlive their callers
+
 	lock  chan struct{} // cancelable mutex that guards the fields below
 	began time.Time     // when the last successful LatestIndex RPC started
 	index uint64        // Raft log index that it returned
 }
 
-func newLatestIndexFetcher() *latestIndexFetcher {
-	return &latestIndexFetcher{lock: make(chan struct{}, 1)}
+// minIndexRequestTime is the least time that a request gets. Queued reads each have only a moment left when their
+// turn comes. With so little time, no request would succeed or make the client fail over, and the queue would never drain.
+const minIndexRequestTime = catchUpTimeout * 9 / 10
+
+func newLatestIndexFetcher(ctx context.Context) *latestIndexFetcher {
+	return &latestIndexFetcher{ctx: ctx, lock: make(chan struct{}, 1)}
 }
 
 // get returns the latest index, or 0 if no controller responds before ctx is done.
@@ -42,10 +49,31 @@ func (l *latestIndexFetcher) get(ctx context.Context, c api.Controller) uint64 {
 	case <-ctx.Done():
 		return 0
 	}
-	defer func() { <-l.lock }()
 	if l.began.After(came) {
+		defer l.unlock()
 		return l.index
 	}
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) >= minIndexRequestTime {
+		return l.fetchAndUnlock(ctx, c)
+	}
+	result := make(chan uint64, 1)
+	safego.BestEffort(nil, func() {
+		ctx, cancel := context.WithTimeout(l.ctx, minIndexRequestTime)
+		defer cancel()
+		result <- l.fetchAndUnlock(ctx, c)
+	})
+	select {
+	case index := <-result:
+		return index
+	case <-ctx.Done():
+		return 0
+	}
+}
+
+func (l *latestIndexFetcher) unlock() { <-l.lock }
+
+func (l *latestIndexFetcher) fetchAndUnlock(ctx context.Context, c api.Controller) uint64 {
+	defer l.unlock()
 	began := time.Now()
 	index, err := c.LatestIndex(ctx)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -15,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -65,7 +67,7 @@ func (c *flakyController) LatestIndex(context.Context) (uint64, error) {
 // that have waited for it may have more time, so they share only a success.
 func TestFailedIndexRequestIsNotShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, c := newLatestIndexFetcher(), &flakyController{}
+		l, c := newLatestIndexFetcher(t.Context()), &flakyController{}
 		l.lock <- struct{}{}
 		indexes := make(chan uint64)
 		for range 3 {
@@ -91,7 +93,7 @@ func (silentController) LatestIndex(ctx context.Context) (uint64, error) {
 // A caller's own deadline applies while another caller's request is in flight.
 func TestLatestIndexHonorsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := newLatestIndexFetcher()
+		l := newLatestIndexFetcher(t.Context())
 		patient, cancel := context.WithCancel(t.Context())
 		go l.get(patient, silentController{})
 		synctest.Wait()
@@ -103,6 +105,44 @@ func TestLatestIndexHonorsDeadline(t *testing.T) {
 		}
 		cancel()
 		synctest.Wait()
+	})
+}
+
+// slowController needs 10 ms for a response, and remembers the shortest time that a request has allowed it.
+type slowController struct {
+	api.Controller
+	frozenUntil time.Time
+	shortest    time.Duration
+}
+
+func (c *slowController) LatestIndex(ctx context.Context) (uint64, error) {
+	deadline, _ := ctx.Deadline()
+	c.shortest = min(c.shortest, time.Until(deadline))
+	return 7, retry.Wait(ctx, max(time.Until(c.frozenUntil), 10*time.Millisecond))
+}
+
+// After one timeout, each of many queued reads is about to time out as well. With only that time, a request could
+// neither succeed nor make the client fail over.
+func TestSteadyReadsRecoverFromStall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, c := newLatestIndexFetcher(t.Context()), &slowController{frozenUntil: time.Now().Add(time.Second), shortest: time.Hour}
+		var reads sync.WaitGroup
+		var failed atomic.Int64
+		for i := range 2000 {
+			time.Sleep(time.Millisecond)
+			reads.Go(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), catchUpTimeout)
+				defer cancel()
+				if l.get(ctx, c) == 0 && i >= 1000 {
+					failed.Add(1)
+				}
+			})
+		}
+		reads.Wait()
+		time.Sleep(catchUpTimeout)
+		if l.lock <- struct{}{}; failed.Load() > 0 || c.shortest < 200*time.Millisecond {
+			t.Errorf("%d reads failed after the stall; the shortest request had %v", failed.Load(), c.shortest)
+		}
 	})
 }
 

@@ -96,8 +96,13 @@ func (s *Service) buildFile(ctx context.Context, t *clusterview.Table, seg *pb.S
 	return nil
 }
 
-// maxSealMemoryWait is how long a seal with costly indexes waits for the memory of other builds.
-const maxSealMemoryWait = 30 * time.Second
+const (
+	// maxSealMemoryWait is how long a seal with costly indexes waits for the memory of other builds.
+	maxSealMemoryWait = 30 * time.Second
+	// sealWaitPause is how long seals do not wait after one has waited in vain. A waiting seal occupies its
+	// owner's only slot, so the waits of many partitions would add up.
+	sealWaitPause = 2 * time.Minute
+)
 
 // writeSealed builds the first file of a segment. Ingestion depends on that, so if other builds keep the memory,
 // it leaves the costly indexes to a later reindex.
@@ -110,9 +115,16 @@ func (s *Service) writeSealed(ctx context.Context, path string, src segment.Segm
 	if plain == cfg.Table {
 		return s.writeFile(ctx, path, src, resource.Build{Bytes: footprint.Bytes(), Urgent: true}, cfg)
 	}
-	err = s.writeFile(ctx, path, src, resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(maxSealMemoryWait)}, cfg)
+	wait := maxSealMemoryWait
+	if last := s.vainSealWait.Load(); last != nil && time.Since(*last) < sealWaitPause {
+		wait = 0
+	}
+	err = s.writeFile(ctx, path, src, resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(wait)}, cfg)
 	if !errors.Is(err, resource.ErrBuildDeadline) {
 		return err
+	}
+	if wait > 0 {
+		s.vainSealWait.Store(new(time.Now()))
 	}
 	s.env.Log.Warn("segment gets its costly indexes later", "table", cfg.Table.Name, "segment", cfg.Meta.Name, "reason", err)
 	cfg.Table = plain

@@ -47,8 +47,10 @@ func TestSealBesideLargeBuild(t *testing.T) {
 			}()
 			synctest.Wait()
 			start := time.Now()
-			if err := s.writeSealed(t.Context(), "out", open("in"), cfg); err != nil {
-				t.Fatal(err)
+			for range 3 { // an owner's seals run one after another, and their waits must not add up
+				if err := s.writeSealed(t.Context(), "out", open("in"), cfg); err != nil {
+					t.Fatal(err)
+				}
 			}
 			if waited, deferred := time.Since(start), open("out").Metadata().Layout != def.Layout(); waited != wantWait || deferred != wantDeferred {
 				t.Errorf("%d rows, indexed %t, beside a build of %v: waited for %v, deferred %t", rows, indexed, otherTime, waited, deferred)

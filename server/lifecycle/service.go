@@ -13,6 +13,7 @@ package lifecycle
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -86,6 +87,8 @@ type Service struct {
 	// demoted holds the names of the segments whose build has been stopped by limitBuild. A seal then runs in
 	// slowBuilds, and a reindex in longReindexes. The value is true if the seal also defers its costly indexes.
 	demoted sync.Map
+	// vainSealWait is when a seal last gave up waiting for memory, or nil; see sealWaitPause.
+	vainSealWait atomic.Pointer[time.Time]
 
 	// The fields below are owned by the reconcile loop.
 	swept time.Time

@@ -25,6 +25,9 @@ type Build struct {
 	Bytes int64
 	// Deadline, if not zero, ends the wait for other builds with ErrBuildDeadline.
 	Deadline time.Time
+	// AwaitsRestart exempts a build that has outgrown Bytes from Deadline. It is for a caller that would otherwise
+	// try again with the same prediction, and repeat the work in vain.
+	AwaitsRestart bool
 	// Urgent is for a build that holds up ingestion, ends within seconds, and does not outgrow Bytes. Other builds can
 	// take hours, so it does not wait for them. Instead, one urgent build at a time may exceed the budget.
 	Urgent bool
@@ -48,6 +51,9 @@ func (p *Pool) RunBuild(ctx context.Context, b Build, work func(grow func(bytes 
 			return err
 		}
 		b.Bytes = 2 * r.refused // ends the loop, because a build that has the whole budget can always grow
+		if b.AwaitsRestart {
+			b.Deadline = time.Time{}
+		}
 	}
 }
 

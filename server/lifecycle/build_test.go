@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/immutable"
+	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
 func TestSealBesideLargeBuild(t *testing.T) {
@@ -61,4 +62,38 @@ func TestSealBesideLargeBuild(t *testing.T) {
 	f(10_000, false, time.Hour, 0, false)
 	f(10_000, true, time.Second, time.Second, false)
 	f(10_000, true, time.Hour, maxSealMemoryWait, true)
+}
+
+// A reindex occupies the slot that its owner's slow seals need, so it must not wait there for another owner's long build.
+func TestReindexBesideLargeBuildFreesItsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, segs := newServiceWithTables(t, "")
+		s.env.Memory = resource.NewPool(8 << 20)
+		table, seg := s.env.View.State().Tables[segs[0].TableId], segs[0]
+		numbers := column.New(schema.Int64, 0)
+		for i := range int64(20_000) {
+			numbers.Append(column.IntValue(schema.Int64, i))
+		}
+		cfg := build.Config{Table: withoutCostlyIndexes(table.Def), Meta: &segment.Metadata{Name: seg.Name}}
+		if _, err := build.FromBatches(t.Context(), s.env.FS, "in", []*column.Batch{{N: numbers.N, Cols: []*column.Vector{numbers}}}, cfg); err != nil {
+			t.Fatal(err)
+		}
+		file, err := immutable.Open(s.env.FS, "in", immutable.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		h := s.segments.NewHandle(table, seg, segstore.StateBuilding)
+		h.SetFile(file)
+		defer h.Drop()
+		go func() {
+			_ = s.env.Memory.RunBuild(t.Context(), resource.Build{Bytes: s.env.Memory.Size()}, func(func(int64) error) error {
+				return takes(time.Hour)(t.Context(), nil)
+			})
+		}()
+		synctest.Wait()
+		start := time.Now()
+		if err := s.reindex(t.Context(), table, seg, h); err != nil || time.Since(start) != maxReindexMemoryWait {
+			t.Errorf("got %v after %v", err, time.Since(start))
+		}
+	})
 }

@@ -108,6 +108,10 @@ func (c *layoutCache) sweep(st *clusterview.State) {
 	})
 }
 
+// maxReindexMemoryWait is how long a reindex waits to start beside other builds. It then frees its slot, which its
+// owner's slow seals may need, and the next reconcile pass queues it again.
+const maxReindexMemoryWait = maxBackgroundTime / 2
+
 // reindex swaps in a file with the configured layout. Running queries keep the old file.
 func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *segstore.Handle) error {
 	if !s.layouts.isOutdated(t, h.Info().Summary) || s.RefusedReindex(t, h) != nil { // see mayBeOutdated
@@ -116,7 +120,7 @@ func (s *Service) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	err := s.runBuild(ctx, s.reindexes, t, seg, func(ctx context.Context, trees build.StarTreeCompiler) error {
 		return s.reindexFile(ctx, t, seg, h, trees)
 	})
-	if errors.Is(err, errBuildInterrupted) {
+	if errors.Is(err, errBuildInterrupted) || errors.Is(err, resource.ErrBuildDeadline) {
 		return nil
 	}
 	if errors.Is(err, build.ErrTooLarge) {
@@ -191,7 +195,8 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		err = footprint.Check(s.env.Memory)
 	}
 	if err == nil {
-		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, resource.Build{Bytes: footprint.Bytes()}, build.Config{Table: def, StarTrees: trees})
+		memory := resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(maxReindexMemoryWait), AwaitsRestart: true}
+		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, memory, build.Config{Table: def, StarTrees: trees})
 	}
 	if err != nil {
 		if errors.Is(err, segment.ErrCorrupt) {

@@ -44,7 +44,9 @@ func (s *WriteSet) add(index uint64, changes ...Change) {
 			c.checked.deleteIndex.Store(index)
 			c.checked.written.Store(c.Keys.GetWritten())
 		}
-		c.totalBytes = s.Bytes() + int64(changeBytes+8*countKeys(c.Keys)+proto.Size(c.Block)-s.shareSchema(c.Block))
+		memory, inline := s.totals()
+		c.totalInlineBytes = inline + int32(len(c.Block.GetData()))
+		c.totalBytes = memory + int64(changeBytes+8*countKeys(c.Keys)+proto.Size(c.Block)-s.shareSchema(c.Block))
 		for _, d := range c.Deletes {
 			c.totalBytes += int64(changeBytes + len(d.Rows))
 		}
@@ -75,12 +77,19 @@ const changeBytes = 256
 
 // Bytes estimates the memory of the key hashes, delete bitmaps and block records in the write set.
 func (s *WriteSet) Bytes() int64 {
+	memory, _ := s.totals()
+	return memory
+}
+
+// totals returns the running totals of the last change that has them. Each statement needs them, so a pass over
+// all changes would make a long transaction take quadratic time.
+func (s *WriteSet) totals() (memory int64, inline int32) {
 	for i := len(s.changes) - 1; i >= 0; i-- {
-		if n := s.changes[i].totalBytes; n > 0 {
-			return n
+		if c := &s.changes[i]; c.totalBytes > 0 {
+			return c.totalBytes, c.totalInlineBytes
 		}
 	}
-	return 0
+	return 0, 0
 }
 
 // checkConflicts fails with 40001 if the transaction's writes to a table conflict with a version of

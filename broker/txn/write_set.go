@@ -31,6 +31,9 @@ type Change struct {
 	Merged         bool // servers merge the rows of Block with earlier ones; see schema.Table.MergesRows
 	// guard is true if Txn.Guard added the change.
 	guard bool
+	// totalInlineBytes is the size of the rows that this change and all earlier ones keep on the broker. It is set
+	// together with totalBytes.
+	totalInlineBytes int32
 	// Keys holds the hashes of the unique and foreign key values of the whole statement, for
 	// conflict detection at commit. It is set on the change with the statement's first Block, or on
 	// a separate change.
@@ -91,11 +94,8 @@ const maxInlineBytes = 256 << 10
 // InlineBudget returns how many more bytes of rows the transaction may keep on the broker instead
 // of uploading them.
 func (s *WriteSet) InlineBudget() int {
-	n := maxInlineBytes
-	for i := range s.changes {
-		n -= len(s.changes[i].Block.GetData())
-	}
-	return n
+	_, inline := s.totals()
+	return maxInlineBytes - int(inline)
 }
 
 // empty reports whether nothing was written.

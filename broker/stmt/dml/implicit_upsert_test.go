@@ -2,12 +2,12 @@ package dml
 
 import (
 	"context"
-	"runtime"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // rowsOfOneKey returns the conflict action of a table whose second column is an array, and n rows with the same key.
@@ -26,7 +26,7 @@ func rowsOfOneKey(how schema.Strategy, n, elements int) (*implicitUpsert, *colum
 	return &implicitUpsert{strategies: []schema.Strategy{"", how}, fields: fields, keys: []int{0}}, rows
 }
 
-// watchedContext calls check whenever it is asked whether it has ended.
+// watchedContext is a context that runs check on every call of Err.
 type watchedContext struct {
 	context.Context
 	check func()
@@ -37,19 +37,12 @@ func (c watchedContext) Err() error {
 	return c.Context.Err()
 }
 
-func liveHeap() int64 {
-	var stats runtime.MemStats
-	runtime.GC()
-	runtime.ReadMemStats(&stats)
-	return int64(stats.HeapAlloc)
-}
-
 // The statement is charged about 100 bytes for each row.
 func TestMergingArraysKeepsLittleForEachRow(t *testing.T) {
 	const n = 100_000
 	u, rows := rowsOfOneKey(schema.Append, n, 0)
-	before, during := liveHeap(), int64(0)
-	if _, err := u.latest(watchedContext{t.Context(), func() { during = liveHeap() }}, rows); err != nil {
+	before, during := testutil.LiveBytes(), int64(0)
+	if _, err := u.latest(watchedContext{t.Context(), func() { during = testutil.LiveBytes() }}, rows); err != nil {
 		t.Fatal(err)
 	}
 	if perRow := (during - before) / n; during == 0 || perRow > 100 {

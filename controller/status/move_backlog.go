@@ -20,7 +20,8 @@ import (
 //   - The task does not wait for a backlog that can only hold rows later than its buffer allows (MoveBacklog.Blocks).
 //   - If the task must wait, the table may exceed its quota to read the backlog (moveAllowance).
 
-// MoveBacklog tells which unread records of a REALTIME table may belong to a time bucket that is due to be moved.
+// MoveBacklog identifies the partitions of a REALTIME table whose unread records may belong to the next time bucket
+// that RealtimeToOfflineSegmentsTask moves.
 type MoveBacklog struct {
 	// Reports has the report of the most advanced replica of each consuming segment, by segment name.
 	Reports map[string]*pb.ConsumerReport

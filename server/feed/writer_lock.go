@@ -25,7 +25,7 @@ const (
 )
 
 // contention counts a table's commits that have failed because SQL had changed rows that they depend on. It
-// outlives sessions, because such a conflict ends the session.
+// belongs to the Feed, because each such conflict restarts the feeder's session.
 type contention struct {
 	mu        sync.Mutex
 	conflicts int       // since the last commit that read stored rows
@@ -83,7 +83,8 @@ func (l *writerLock) holdOff(f *feeder) {
 		return
 	}
 	table := locks.Table{ID: f.table.ID, Mode: clusterstate.CatchUp}
-	// The request holds the lock while it waits for this server's view, which may have stalled.
+	// After the controllers grant the lock, LockTables waits for this server's copy of the cluster state to catch up.
+	// The timeout releases the lock if that copy has stalled.
 	ctx, cancel := context.WithTimeout(f.ctx, firstHoldLimit)
 	defer cancel()
 	if _, err := l.holder.LockTables(ctx, []locks.Table{table}, &locks.Wait{Timeout: lockTimeout}); err != nil {

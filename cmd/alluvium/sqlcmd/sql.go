@@ -79,7 +79,7 @@ func (f *sqlFlags) run(cmd *cobra.Command, args []string) error {
 			s, err = connectShell(ctx, dsn, f.tokens(cmd), cmd.OutOrStdout(), cmd.ErrOrStderr(), width)
 		}
 	}
-	// A connection string, unlike a plain address, does not take its password from the environment.
+	// The hint applies only to a host:port address, because a connection string ignores ALLUVIUM_ADMIN_PASSWORD.
 	if wrongPassword(err) && s.conf.Password == "" && (len(args) == 0 || IsHostPort(args[0])) {
 		return fmt.Errorf("%w; %s", err, rest.PasswordHint)
 	}

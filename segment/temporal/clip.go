@@ -38,7 +38,7 @@ type clipper struct {
 
 // clip computes the visible interval of each winner, the event in effect for a key at the given
 // instant. Where newer events overlap a winner, clip shortens its interval and moves it from won to
-// the fragments of the result a.
+// the fragments of res.
 //
 // Most visible intervals are short, so clip scans exponentially growing windows around the instant.
 // When few winners extend beyond the window, it finishes them with index lookups.
@@ -62,15 +62,26 @@ func (r *resolver) clip(at int64, won []column.Bitmap, res *result) error {
 			break
 		}
 	}
-	cuts := make([][]fragment, len(r.sources))
+	return c.moveShortened(won, res)
+}
+
+// moveShortened moves the winners whose intervals were shortened from won to the fragments of res.
+func (c *clipper) moveShortened(won []column.Bitmap, res *result) error {
+	counts := make([]int, len(won))
+	for _, h := range c.list {
+		counts[h.source] += b2i(h.cut)
+	}
+	for i, n := range counts {
+		if err := c.r.reserve(int64(n) * fragmentBytes); err != nil {
+			return err
+		}
+		res.of[i].cuts = make([]fragment, 0, n)
+	}
 	for _, h := range c.list {
 		if h.cut {
 			won[h.source].Clear(int(h.doc))
-			cuts[h.source] = append(cuts[h.source], fragment{doc: h.doc, from: h.From, to: h.To})
+			res.of[h.source].cuts = append(res.of[h.source].cuts, fragment{doc: h.doc, from: h.From, to: h.To})
 		}
-	}
-	for i := range cuts {
-		res.of[i].cuts = cuts[i]
 	}
 	return nil
 }

@@ -3,9 +3,9 @@ package temporal
 import (
 	"errors"
 	"math/rand/v2"
-	"runtime"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
@@ -41,11 +41,9 @@ func limitTo(limit int64) func(int64) error {
 
 // allocatedBy returns the bytes that f allocates, including garbage.
 func allocatedBy(f func()) int64 {
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
+	before := testutil.AllocatedBytes()
 	f()
-	runtime.ReadMemStats(&after)
-	return int64(after.TotalAlloc - before.TotalAlloc)
+	return testutil.AllocatedBytes() - before
 }
 
 // A replay must reserve the memory of its actual batches, which depends on how the events are spread over the keys.
@@ -90,12 +88,35 @@ func TestFragmentsAreReservedInAdvance(t *testing.T) {
 			q := &Query{Seen: []Rows{{0, events}}, Valid: Always, Reserve: limitTo(limit), UnderPressure: func(int64) bool { return true }}
 			return allocatedBy(func() { _, err = h.table.Resolve(h.segs, q) })
 		}
-		const scanBytes = 64 // for each row of a batch, including garbage
-		if got := resolve(1 << 20); !errors.Is(err, errOverLimit) || got > events*scanBytes+6<<20 {
+		if got := resolve(1 << 20); !errors.Is(err, errOverLimit) || got > 6<<20 {
 			t.Errorf("%d keys: allocated %d bytes with a limit of 1 MiB (error: %v)", keys, got, err)
 		}
 		if resolve(3 * events * fragmentBytes); err != nil {
 			t.Errorf("%d keys: %v", keys, err)
+		}
+	}
+}
+
+// Many queries can run at once, so none may allocate much more than it has reserved. The queries run in order, and the
+// last one filters the cached result of the first.
+func TestScansReserveWhatTheyAllocate(t *testing.T) {
+	const keys, events = 1 << 18, 1 << 19
+	h := periodHistory(t, events, func(i int) temporaltest.Event {
+		return temporaltest.Event{Key: i % keys, From: int64(i / keys * 5), To: 10, Commit: 1}
+	})
+	for _, c := range []struct {
+		name  string
+		query Query
+	}{
+		{"all valid time", Query{Valid: Always}},
+		{"a clipped instant", Query{Valid: At(1), Clip: true}},
+		{"a period", Query{Valid: Span{0, 7}}},
+	} {
+		var reserved int64
+		var err error
+		c.query.Seen, c.query.Reserve = []Rows{{0, events}}, func(n int64) error { reserved += max(n, 0); return nil }
+		if got := allocatedBy(func() { _, err = h.table.Resolve(h.segs, &c.query) }); err != nil || got > reserved+8<<20 {
+			t.Errorf("%s: allocated %d bytes and reserved %d (error: %v)", c.name, got, reserved, err)
 		}
 	}
 }

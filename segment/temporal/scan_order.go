@@ -11,9 +11,11 @@ import (
 // that only had rows removed also stores sequence numbers, but they are sorted.
 func (s *source) reordered() bool { return s.seqs != nil && !s.seqs.meta.Sorted }
 
-// orderBytes is the memory per row for scanning a reordered source: position, sequence number,
-// interval and operation.
-const orderBytes = 4 + 4*8
+// Memory per row of a reordered source.
+const (
+	sortBytes  = 4 + 8           // for newestFirst: position and sequence number
+	orderBytes = sortBytes + 3*8 // for a scan, which adds the interval and the operation
+)
 
 // maxReorderedRows returns the row count of the largest source whose documents are not in sequence
 // order.

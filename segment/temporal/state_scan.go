@@ -2,6 +2,7 @@ package temporal
 
 import (
 	"cmp"
+	"math/bits"
 	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -18,7 +19,8 @@ import (
 // by a newer one with the same start time. The remaining Put events are returned in
 // sourceResult.whole and the remaining Close events in sourceResult.closed.
 func (r *resolver) state() (*result, error) {
-	if err := r.reserveTemporary(r.maxReorderedRows() * orderBytes); err != nil {
+	buf, err := r.newScanBuffers()
+	if err != nil {
 		return nil, err
 	}
 	spans, err := temporary[Span](r, r.keys)
@@ -29,10 +31,11 @@ func (r *resolver) state() (*result, error) {
 	for i, s := range r.sources {
 		w := &walks[i]
 		w.open(r, s, nil)
+		w.buf = buf
 		if err := w.run(covers); err != nil {
 			return nil, err
 		}
-		w.from, w.to, w.ops, w.docs, w.byKey, w.cuts = nil, nil, nil, nil, nil, nil
+		w.cuts = nil
 		if err := w.joinBatches(); err != nil {
 			return nil, err
 		}
@@ -56,10 +59,8 @@ type walk struct {
 	batches [][]fragment
 	// reserved is the number of fragments whose memory is reserved. Newer events can cut one event into any
 	// number of fragments, so each list is reserved before it is allocated.
-	reserved      int
-	from, to, ops []int64
-	docs          []uint32
-	byKey         [][]uint32 // the batch's documents, partitioned by key range
+	reserved int
+	buf      *scanBuffers // nil in an incremental update
 }
 
 // open prepares the walk to scan s. For an incremental update, known is an earlier result for s,
@@ -170,13 +171,50 @@ func merge(known, cuts []fragment) []fragment {
 	return append(out, known...)
 }
 
-// walkRows is the number of rows per batch. Each batch is split into at most maxParts key ranges of
-// about nearKeys keys, so that the per-key state of one range fits in the CPU cache.
+// walkRows is the usual number of rows per batch. Each batch is split into at most maxParts key ranges of
+// at least nearKeys keys, so that the per-key state of one range fits in the CPU cache.
 const (
 	walkRows = 16 * segment.BlockRows
 	nearKeys = 4096
 	maxParts = 64
 )
+
+// scanBuffers holds one batch of a scan. Each slice has an entry per row. The walks of a scan use it in turn.
+type scanBuffers struct {
+	// batchRows is the number of rows per batch, except in a reordered source, which is a single batch.
+	batchRows     int
+	from, to, ops []int64
+	docs          []uint32 // the documents, newest first
+	scratch       []uint32 // the result of groupByKeyRange, and then the table that order builds
+}
+
+// batchRowBytes is the size of scanBuffers per row.
+const batchRowBytes = 3*8 + 2*4
+
+// newScanBuffers returns buffers that are valid until r is closed. A query that is short of memory scans one block at a time.
+func (r *resolver) newScanBuffers() (*scanBuffers, error) {
+	b := &scanBuffers{batchRows: walkRows}
+	if r.q.UnderPressure != nil && r.q.UnderPressure(walkRows*batchRowBytes) {
+		b.batchRows = segment.BlockRows
+	}
+	n := int(r.maxReorderedRows())
+	if err := r.reserveTemporary(int64(n) * sortBytes); err != nil {
+		return nil, err
+	}
+	for _, s := range r.sources {
+		n = max(n, min(int(s.docs), b.batchRows))
+	}
+	values, err := temporary[int64](r, 3*n)
+	if err != nil {
+		return nil, err
+	}
+	docs, err := temporary[uint32](r, 2*n)
+	if err != nil {
+		return nil, err
+	}
+	b.from, b.to, b.ops, b.docs, b.scratch = values[:n], values[n:2*n], values[2*n:], docs[:n], docs[n:]
+	return b, nil
+}
 
 // run scans the source in batches, newest first. Each batch is partitioned by key range, because
 // visiting rows in arrival order would cause a CPU cache miss on every access to the per-key state
@@ -192,12 +230,12 @@ func (w *walk) run(covers *coverSet) error {
 		return err
 	}
 	for end := n; end > 0; {
-		first := (end - 1) / walkRows * walkRows
-		w.docs = w.docs[:0]
-		for d := end - 1; d >= first; d-- {
-			w.docs = append(w.docs, uint32(d))
+		first := (end - 1) / w.buf.batchRows * w.buf.batchRows
+		docs := w.buf.docs[:end-first]
+		for i := range docs {
+			docs[i] = uint32(end - 1 - i)
 		}
-		if err := w.scanBatch(covers, first, w.docs); err != nil {
+		if err := w.scanBatch(covers, first, docs); err != nil {
 			return err
 		}
 		end = first
@@ -212,31 +250,41 @@ func (w *walk) scanBatch(covers *coverSet, first int, docs []uint32) error {
 	if err := withFetched(w.s.seg, []uint32{c.From, c.To, c.Op}, from, from+uint32(len(docs)), read); err != nil {
 		return err
 	}
-	parts := min(len(covers.keys)/nearKeys+1, maxParts)
-	per := uint32(len(covers.keys)/parts + 1)
-	for len(w.byKey) < parts {
-		w.byKey = append(w.byKey, nil)
-	}
-	for i := range w.byKey {
-		w.byKey[i] = w.byKey[i][:0]
-	}
-	for _, d := range docs {
-		if w.s.live == nil || w.s.live.Get(int(d)) {
-			p := w.s.keys[d] / per
-			w.byKey[p] = append(w.byKey[p], d)
+	for _, d := range w.groupByKeyRange(docs, len(covers.keys)) {
+		if w.s.live != nil && !w.s.live.Get(int(d)) {
+			continue
 		}
-	}
-	for _, part := range w.byKey {
-		for _, d := range part {
-			if err := covers.r.poll(); err != nil {
-				return err
-			}
-			if err := w.document(covers, d, int(d)-first); err != nil {
-				return err
-			}
+		if err := covers.r.poll(); err != nil {
+			return err
+		}
+		if err := w.document(covers, d, int(d)-first); err != nil {
+			return err
 		}
 	}
 	return w.order(first, len(docs))
+}
+
+// groupByKeyRange returns docs ordered by key range. It is a counting sort, so the documents of a key keep their order.
+// All key IDs are below keys.
+func (w *walk) groupByKeyRange(docs []uint32, keys int) []uint32 {
+	if keys <= nearKeys {
+		return docs
+	}
+	shift := bits.Len(uint(max(nearKeys-1, (keys-1)/maxParts)))
+	var next [maxParts + 1]int // where the next document of each range goes
+	for _, d := range docs {
+		next[w.s.keys[d]>>shift+1]++
+	}
+	for p := range maxParts {
+		next[p+1] += next[p]
+	}
+	out := w.buf.scratch[:len(docs)]
+	for _, d := range docs {
+		at := &next[w.s.keys[d]>>shift]
+		out[*at] = d
+		*at++
+	}
+	return out
 }
 
 // order moves the event fragments found in the documents [first, first+n) from w.cuts to
@@ -248,7 +296,8 @@ func (w *walk) order(first, n int) error {
 	if err := w.reserve(len(w.cuts)); err != nil {
 		return err
 	}
-	at := make([]uint32, n) // per document: 1 + the index of its first fragment
+	at := w.buf.scratch[:n] // per document: 1 + the index of its first fragment
+	clear(at)
 	for i, c := range w.cuts {
 		if i == 0 || w.cuts[i-1].doc != c.doc {
 			at[int(c.doc)-first] = uint32(i) + 1
@@ -270,31 +319,28 @@ func (w *walk) order(first, n int) error {
 }
 
 func (w *walk) read(first uint32, n int) error {
-	w.from = sized(w.from, n)
-	if err := w.s.from.read(first, w.from); err != nil {
+	if err := w.s.from.read(first, w.buf.from[:n]); err != nil {
 		return err
 	}
 	if w.s.to != nil {
-		w.to = sized(w.to, n)
-		if err := w.s.to.read(first, w.to); err != nil {
+		if err := w.s.to.read(first, w.buf.to[:n]); err != nil {
 			return err
 		}
 	}
 	if w.s.op == nil {
 		return nil
 	}
-	w.ops = sized(w.ops, n)
-	return w.s.op.read(first, w.ops)
+	return w.s.op.read(first, w.buf.ops[:n])
 }
 
 // document processes doc, whose values are at index i of the batch buffers.
 func (w *walk) document(covers *coverSet, doc uint32, i int) error {
-	span, op := Span{From: w.from[i]}, int64(Put)
+	span, op := Span{From: w.buf.from[i]}, int64(Put)
 	if w.s.to != nil {
-		span.To = w.to[i]
+		span.To = w.buf.to[i]
 	}
 	if w.s.op != nil {
-		op = w.ops[i]
+		op = w.buf.ops[i]
 	}
 	span, ok := w.extent(span)
 	if !ok {
@@ -345,15 +391,31 @@ func (r *resolver) within(all *result) (*result, error) {
 			}
 			res.of[i].whole = bitmapOf(in)
 		}
-		var cuts []fragment
-		for _, c := range x.cuts {
-			if r.q.Valid.overlaps(c.from, c.to) {
-				cuts = append(cuts, c)
-			}
+		var err error
+		if res.of[i].cuts, err = r.fragmentsWithin(x.cuts); err != nil {
+			return nil, err
 		}
-		res.of[i].cuts = cuts
 	}
 	return res, nil
+}
+
+// fragmentsWithin returns a copy of the fragments that overlap Query.Valid. The fragments may come from the result
+// cache, in which case the query has reserved nothing for them.
+func (r *resolver) fragmentsWithin(all []fragment) ([]fragment, error) {
+	n := 0
+	for _, c := range all {
+		n += b2i(r.q.Valid.overlaps(c.from, c.to))
+	}
+	if err := r.reserve(int64(n) * fragmentBytes); err != nil || n == 0 {
+		return nil, err
+	}
+	cuts := make([]fragment, 0, n)
+	for _, c := range all {
+		if r.q.Valid.overlaps(c.from, c.to) {
+			cuts = append(cuts, c)
+		}
+	}
+	return cuts, nil
 }
 
 // inSpan filters the given documents to those whose intervals overlap Query.Valid.

@@ -2,12 +2,12 @@ package clusterview
 
 import (
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestCommits compares row visibility at each commit with a model, while commits are archived and
@@ -180,15 +180,13 @@ func TestVisibleAtSkipsOtherRollbacks(t *testing.T) {
 		changes = append(changes, &pb.Change{Entity: &pb.Change_Commit{Commit: &pb.Commit{Number: n, Index: n, Tables: []*pb.TableCommit{tc}}}})
 	}
 	bucket := newState().apply(&pb.WatchEvent{Index: commits, Changes: changes}).Tables[7].Bucket(0)
-	var before, after runtime.MemStats
-	runtime.ReadMemStats(&before)
+	before := testutil.AllocatedBytes()
 	for n := uint64(1); n < commits; n++ {
 		if got := bucket.VisibleAt(n); !slices.Equal(got, []SeqRange{{n - 1, n}}) {
 			t.Fatalf("commit %d: got %v", n, got)
 		}
 	}
-	runtime.ReadMemStats(&after)
-	if got := (after.TotalAlloc - before.TotalAlloc) / commits; got > commits {
+	if got := (testutil.AllocatedBytes() - before) / commits; got > commits {
 		t.Errorf("a call allocates %d bytes", got)
 	}
 }

@@ -406,6 +406,25 @@ func testDamagedClusterName(t *testing.T) {
 	}
 }
 
+// A canceled fragment reports why it was canceled, even if the step that noticed returned only the context's error.
+func TestCanceledFragmentReportsTheCause(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 50)
+		c.awaitEvents(50)
+		leaf, names := c.leaf()
+		ctx, cancel := context.WithCancelCause(t.Context())
+		defer cancel(nil)
+		_, err := c.srv.Execute(ctx, "q", &plan.Fragment{Leaf: leaf, Segments: names, Consuming: names}, func(*column.Batch) error {
+			cancel(sqlerr.New(sqlerr.OutOfMemory, "evicted"))
+			return ctx.Err()
+		})
+		if sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 
 func testDrain(t *testing.T) {

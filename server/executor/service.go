@@ -86,6 +86,10 @@ func (s *Service) Execute(ctx context.Context, queryID string, f *plan.Fragment,
 	// A broker in this process calls from an abortable operator. An abort would leak references to segments, and could
 	// leave half a block in the cache of uncommitted rows.
 	resource.Unabortable(func() { st, err = s.runFragment(ctx, evict, f, emit) })
+	if _, coded := errors.AsType[*sqlerr.Error](err); !coded && ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		// The context's own error omits the reason, such as an eviction, and the broker would take it for a failure of this server.
+		err = sqlerr.Canceled(ctx)
+	}
 	s.env.Metrics.QueryTime.Observe(time.Since(start).Seconds())
 	if err == nil {
 		s.env.Metrics.QueriesOK.Inc()

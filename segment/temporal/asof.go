@@ -60,7 +60,10 @@ func (r *resolver) winners(span Span) ([]column.Bitmap, error) {
 				ahead -= s.near(b, &wanted)
 			}
 			from, n := s.block(b)
-			sel, tmp := r.scratch(n)
+			sel, tmp, err := r.beginBlock(n)
+			if err != nil {
+				return nil, err
+			}
 			any, err := s.find(b, &wanted, sel, tmp)
 			if err != nil {
 				return nil, err

@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"math/bits"
@@ -223,7 +224,7 @@ func (l *lookup) source(s *source) (*joinMatches, error) {
 		first, n := s.block(b)
 		for hi := n; hi > 0 && l.comparisonBudget >= 0; {
 			lo := (hi - 1) / probeBatchRows * probeBatchRows
-			if err := l.read(s, first+uint32(lo), hi-lo); err != nil {
+			if err := cmp.Or(l.r.canceled(), l.read(s, first+uint32(lo), hi-lo)); err != nil {
 				return nil, err
 			}
 			hi = lo
@@ -256,6 +257,9 @@ func (l *lookup) reordered(s *source) error {
 		}
 	}
 	for i := 0; i < len(order) && l.comparisonBudget >= 0; i++ {
+		if err := l.r.poll(); err != nil {
+			return err
+		}
 		l.event(s, order[i], int(order[i]))
 	}
 	l.matches.sort()

@@ -204,7 +204,10 @@ func (c *clipper) block(i, b int, w *window) error {
 	}
 	s := c.r.sources[i]
 	from, n := s.block(b)
-	sel, tmp := c.r.scratch(n)
+	sel, tmp, err := c.r.beginBlock(n)
+	if err != nil {
+		return err
+	}
 	if any, err := s.find(b, w, sel, tmp); err != nil || !any {
 		return err
 	}

@@ -89,7 +89,10 @@ func (r *resolver) begunBefore(all *result, at int64) ([]column.Bitmap, error) {
 		}
 		s := r.sources[b.source]
 		from, n := s.block(b.block)
-		sel, _ := r.scratch(n)
+		sel, _, err := r.beginBlock(n)
+		if err != nil {
+			return nil, err
+		}
 		if err := s.from.match(from, n, math.MinInt64, at, sel); err != nil {
 			return nil, err
 		}

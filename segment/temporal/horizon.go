@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"errors"
 	"math"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -17,17 +18,15 @@ func (r *resolver) clipToHorizon(res *result) (*result, error) {
 	out := &result{of: make([]sourceResult, len(r.sources))}
 	for i, s := range r.sources {
 		x := &res.of[i]
-		whole, cuts, err := r.splitAtHorizon(s, x.whole)
+		whole, crossing, err := r.splitAtHorizon(s, x.whole)
 		if err != nil {
 			return nil, err
 		}
-		known := make([]fragment, 0, len(x.cuts))
-		for _, c := range x.cuts {
-			if c.from, c.to = r.q.Known.clip(c.from, c.to); c.from < c.to {
-				known = append(known, c)
-			}
+		cuts, err := r.clippedFragments(s, x.cuts, crossing)
+		if err != nil {
+			return nil, err
 		}
-		out.of[i] = sourceResult{whole: whole, closed: x.closed, cuts: merge(known, cuts)}
+		out.of[i] = sourceResult{whole: whole, closed: x.closed, cuts: cuts}
 	}
 	return out, nil
 }
@@ -35,22 +34,24 @@ func (r *resolver) clipToHorizon(res *result) (*result, error) {
 // clip returns the part of an interval that lies in the span.
 func (s Span) clip(from, to int64) (int64, int64) { return max(from, s.From), min(to, s.To) }
 
-// splitAtHorizon divides the events in docs by whether their intervals are entirely within the
-// retained range of valid time (Query.Known). It returns those that are as a bitmap, and the others
-// as fragments trimmed to that range.
-func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (*roaring.Bitmap, []fragment, error) {
+// splitAtHorizon divides the events in docs into those whose intervals are entirely within the retained
+// range of valid time (Query.Known), and the others. Either result may be nil.
+func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (within *roaring.Bitmap, crossing column.Bitmap, err error) {
 	if docs == nil {
 		return nil, nil, nil
 	}
 	all, known := column.NewBitmap(int(s.seg.NumDocs())), r.q.Known
 	docs.WriteDenseTo(all)
-	var out []uint32
+	crossing = column.NewBitmap(int(s.docs))
 	for b := range s.blocks() {
 		if z := s.times[b]; z.minStart >= known.From && z.maxEnd <= known.To {
 			continue
 		}
 		from, n := s.block(b)
-		sel, tmp := r.scratch(n)
+		sel, tmp, err := r.beginBlock(n)
+		if err != nil {
+			return nil, nil, err
+		}
 		if known.From == math.MinInt64 {
 			clear(sel)
 		} else if err := s.from.match(from, n, math.MinInt64, known.From-1, sel); err != nil {
@@ -69,23 +70,43 @@ func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (*roaring.Bit
 			sel[i] &= part[i]
 			part[i] &^= sel[i]
 		}
-		out = sel.Positions(from, out)
+		copy(crossing[from>>6:], sel)
 	}
-	if len(out) == 0 {
+	if !crossing.Any() {
 		return docs, nil, nil
 	}
-	from, to := make([]int64, len(out)), make([]int64, len(out))
-	if err := s.from.gather(out, from); err != nil {
-		return nil, nil, err
+	return bitmapOf(all), crossing, nil
+}
+
+// clippedFragments returns the parts of the given fragments, and of the events in crossing, that lie in
+// Query.Known. Like cuts, the result is sorted by document.
+func (r *resolver) clippedFragments(s *source, cuts []fragment, crossing column.Bitmap) ([]fragment, error) {
+	n := len(cuts) + crossing.Count()
+	if err := r.reserve(int64(n) * fragmentBytes); err != nil {
+		return nil, err
 	}
-	if err := s.to.gather(out, to); err != nil {
-		return nil, nil, err
-	}
-	cuts := make([]fragment, 0, len(out))
-	for i, d := range out {
-		if f, t := known.clip(from[i], to[i]); f < t {
-			cuts = append(cuts, fragment{doc: d, from: f, to: t})
+	out := make([]fragment, 0, n)
+	add := func(c fragment) {
+		if c.from, c.to = r.q.Known.clip(c.from, c.to); c.from < c.to {
+			out = append(out, c)
 		}
 	}
-	return bitmapOf(all), cuts, nil
+	var from, to []int64
+	err := r.eachBlock(crossing, func(docs []uint32) error {
+		from, to = sized(from, len(docs)), sized(to, len(docs))
+		if err := errors.Join(s.from.gather(docs, from), s.to.gather(docs, to)); err != nil {
+			return err
+		}
+		for i, d := range docs {
+			for ; len(cuts) > 0 && cuts[0].doc < d; cuts = cuts[1:] {
+				add(cuts[0])
+			}
+			add(fragment{doc: d, from: from[i], to: to[i]})
+		}
+		return nil
+	})
+	for _, c := range cuts {
+		add(c)
+	}
+	return out, err
 }

@@ -8,6 +8,7 @@ type workspace struct {
 	pinned   []*indexed
 	spilled  []offheap.Allocation
 	reserved int64
+	endTurn  func() // from Query.AwaitSpillTurn
 }
 
 // temporary returns n zeroed, pointer-free items that are valid until r is closed. They are charged
@@ -15,6 +16,9 @@ type workspace struct {
 func temporary[T any](r *resolver, n int) ([]T, error) {
 	bytes := offheap.BytesOf[T](n)
 	if r.t.alloc.Maps(bytes) && r.q.UnderPressure != nil && r.q.UnderPressure(bytes) {
+		if err := r.awaitSpillTurn(); err != nil {
+			return nil, err
+		}
 		arr, err := offheap.NewArray[T](r.t.alloc, n)
 		r.work.spilled = append(r.work.spilled, arr.Mem)
 		return arr.Items, err
@@ -23,6 +27,14 @@ func temporary[T any](r *resolver, n int) ([]T, error) {
 		return nil, err
 	}
 	return make([]T, n), nil
+}
+
+// awaitSpillTurn waits until r may spill. The turn lasts until r is closed.
+func (r *resolver) awaitSpillTurn() (err error) {
+	if r.work.endTurn == nil && r.q.AwaitSpillTurn != nil {
+		r.work.endTurn, err = r.q.AwaitSpillTurn()
+	}
+	return err
 }
 
 // reserveTemporary reserves memory until r is closed.
@@ -52,5 +64,8 @@ func (r *resolver) close() {
 	}
 	r.t.unpin(r.work.pinned)
 	offheap.FreeAll(r.work.spilled)
+	if r.work.endTurn != nil {
+		r.work.endTurn()
+	}
 	r.releaseTo(0)
 }

@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -78,6 +79,33 @@ func TestManyKeysUnderMemoryLimit(t *testing.T) {
 			t.Errorf("%v: %d keys, %d bytes on the heap", types, table.Keys().Len(), table.Bytes())
 		}
 		table.Release()
+	}
+}
+
+// A query takes one turn for all that it spills, and none if it does not spill.
+func TestQueriesTakeTurnsToSpill(t *testing.T) {
+	cols, segs, seen := manyKeys(t, 1000, 2, schema.Int64)
+	table := NewTable(tinyMemory(t, 0), "", cols)
+	defer table.Release()
+	var begun, ended int
+	var waitErr error
+	q := &Query{Seen: seen, Valid: At(0), Clip: true, AwaitSpillTurn: func() (func(), error) {
+		if waitErr != nil {
+			return nil, waitErr
+		}
+		begun++
+		return func() { ended++ }, nil
+	}}
+	if _, err := table.Resolve(segs, q); err != nil || begun != 0 {
+		t.Errorf("without pressure: %d turns (error: %v)", begun, err)
+	}
+	q.Valid, q.UnderPressure = At(1), alwaysSpill
+	if _, err := table.Resolve(segs, q); err != nil || begun != 1 || ended != 1 {
+		t.Errorf("under pressure: %d turns began and %d ended (error: %v)", begun, ended, err)
+	}
+	q.Valid, waitErr = Always, context.Canceled
+	if _, err := table.Resolve(segs, q); !errors.Is(err, waitErr) {
+		t.Errorf("canceled while it waits: got %v", err)
 	}
 }
 

@@ -98,7 +98,7 @@ func TestFragmentsAreReservedInAdvance(t *testing.T) {
 }
 
 // Many queries can run at once, so none may allocate much more than it has reserved. The queries run in order, and the
-// last one filters the cached result of the first.
+// last two filter the cached result of the first.
 func TestScansReserveWhatTheyAllocate(t *testing.T) {
 	const keys, events = 1 << 18, 1 << 19
 	h := periodHistory(t, events, func(i int) temporaltest.Event {
@@ -111,6 +111,7 @@ func TestScansReserveWhatTheyAllocate(t *testing.T) {
 		{"all valid time", Query{Valid: Always}},
 		{"a clipped instant", Query{Valid: At(1), Clip: true}},
 		{"a period", Query{Valid: Span{0, 7}}},
+		{"all rows cross the retention horizon", Query{Valid: Always, Known: Span{1, 9}, Clip: true}},
 	} {
 		var reserved int64
 		var err error

@@ -148,9 +148,9 @@ func (r *resolver) eachBlock(set column.Bitmap, f func(docs []uint32) error) err
 	return nil
 }
 
-// scratch returns bitmaps for n documents.
-func (r *resolver) scratch(n int) (sel, tmp column.Bitmap) {
-	return r.sel[:column.Words(n)], r.tmp[:column.Words(n)]
+// beginBlock returns scratch bitmaps for a block of n documents. It fails if the query has been canceled.
+func (r *resolver) beginBlock(n int) (sel, tmp column.Bitmap, err error) {
+	return r.sel[:column.Words(n)], r.tmp[:column.Words(n)], r.canceled()
 }
 
 // rows returns the number of documents in the sources.

@@ -426,7 +426,10 @@ func (r *resolver) inSpan(s *source, of *roaring.Bitmap) (column.Bitmap, error) 
 	asked := touching(r.q.Valid)
 	for b := range s.blocks() {
 		from, n := s.block(b)
-		sel, tmp := r.scratch(n)
+		sel, tmp, err := r.beginBlock(n)
+		if err != nil {
+			return nil, err
+		}
 		any, err := s.find(b, &asked, sel, tmp)
 		if err != nil {
 			return nil, err

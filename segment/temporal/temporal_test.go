@@ -807,6 +807,28 @@ func TestRewritingIntervalsIsNotQuadratic(t *testing.T) {
 	}
 }
 
+// A block can take long if the query's state has spilled, so every scan must check for cancellation in each block.
+func TestCancelInScansOfBlocks(t *testing.T) {
+	cols, segs, seen := manyKeys(t, 100, 2, schema.Int32)
+	table := NewTable(nil, "", cols)
+	// Build the index and cache a result, because those steps check for cancellation too.
+	if _, err := table.Resolve(segs, &Query{Seen: seen, Valid: Always}); err != nil {
+		t.Fatal(err)
+	}
+	q := &Query{Seen: seen, Canceled: func() error { return io.EOF }}
+	for _, q.Valid = range []Span{At(0), {0, 2}} {
+		if _, err := table.Resolve(segs, q); !errors.Is(err, io.EOF) {
+			t.Errorf("valid time %v: got %v", q.Valid, err)
+		}
+	}
+	probes := &Probes{N: 1, Key: []*column.Vector{column.New(schema.Int32, 1)}, At: column.New(cols.Time, 1)}
+	probes.Key[0].Append(column.IntValue(schema.Int32, 7))
+	probes.At.Append(column.IntValue(cols.Time, 0))
+	if _, _, err := table.LookUp(segs, q, probes); !errors.Is(err, io.EOF) {
+		t.Errorf("ASOF JOIN: got %v", err)
+	}
+}
+
 // One key can have any number of events, so a query must check for cancellation within a key.
 func TestCancelWithinOneKey(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 1))

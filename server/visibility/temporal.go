@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -27,6 +28,8 @@ import (
 type temporalFilter struct {
 	env   *instance.Env
 	cache *TemporalCache
+	// spilling has the turns of the queries that spill, by user. Dozens at once would evict each other's pages.
+	spilling resource.KeyedSlots
 
 	mu sync.Mutex
 	m  map[bucketKey]*temporalTable
@@ -174,7 +177,8 @@ func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 	r := &temporalRead{Scan: in, st: f.env.View.State(), def: table.Def, cols: temporal.ColumnsOf(in.Leaf.Table)}
 	asked, out := in.Leaf.Temporal, *in.Leaf
 	q := temporal.Query{Valid: validSpan(asked.Valid), Known: temporal.Span{From: asked.Known.From, To: asked.Known.To}, Own: uncommittedSeq,
-		Canceled: in.Eval.Err, Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure}
+		Canceled: in.Eval.Canceled, Reserve: in.Eval.Memory.Reserve, UnderPressure: in.Eval.Memory.UnderPressure,
+		AwaitSpillTurn: func() (func(), error) { return f.spilling.Acquire(in.Eval, in.Eval.Memory.User(), 1) }}
 	out.Temporal, out.Cols = nil, r.bindColumns(&q, in.Leaf.Cols)
 	byBucket := make([][]segment.Segment, r.def.Buckets())
 	for _, seg := range in.Segments {

@@ -29,19 +29,40 @@ type Compiler struct {
 	memory *resource.Account
 	// states holds the memory of the build's current accumulator.
 	states *resource.Reservation
+	// keyBytes is the total length of the keys of a build's expressions, or nil outside a build.
+	keyBytes *int
+}
+
+// maxKeyBytes limits Compiler.keyBytes. The footer of every segment stores the keys, and folded constants can make them far
+// longer than the table's config.
+const maxKeyBytes = 4 << 20
+
+var errLongKeys = fmt.Errorf("the expressions of the table's star-trees and live views take more than %d MiB once their constants are computed", maxKeyBytes>>20)
+
+// countKey adds the key of an expression to those of the build.
+func (c Compiler) countKey(key string) error {
+	if c.keyBytes == nil {
+		return nil
+	}
+	if *c.keyBytes += len(key); *c.keyBytes > maxKeyBytes {
+		return errLongKeys
+	}
+	return nil
 }
 
 // ForBuild implements build.StarTreeCompiler.
 func (Compiler) ForBuild(ctx context.Context) (_ segment.StarTreeCompiler, release func()) {
 	c := newCompiler(ctx)
-	return c, func() {
-		c.memory.Close()
-		c.states.Account.Close()
-	}
+	return c, c.release
+}
+
+func (c Compiler) release() {
+	c.memory.Close()
+	c.states.Account.Close()
 }
 
 func newCompiler(ctx context.Context) Compiler {
-	return Compiler{ctx, fn.Background(ctx, fn.Postgres).Memory, &resource.Reservation{Account: resource.OpenScoped(ctx, 0)}}
+	return Compiler{ctx, fn.Background(ctx, fn.Postgres).Memory, &resource.Reservation{Account: resource.OpenScoped(ctx, 0)}, new(int)}
 }
 
 func (c Compiler) newContext(d fn.Dialect) *fn.Context {
@@ -54,6 +75,9 @@ func (c Compiler) newContext(d fn.Dialect) *fn.Context {
 // CompileStarTreeMetric implements segment.StarTreeCompiler.
 func (c Compiler) CompileStarTreeMetric(t *schema.Table, m *schema.StarTreeMetric) (segment.StarTreeMetric, error) {
 	met, err := c.compile(t, m)
+	if err == nil && m.Expression != "" {
+		err = c.countKey(met.key)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -67,8 +91,8 @@ func Check(ctx context.Context, t *schema.Table) error {
 	if t.Config == nil {
 		return nil
 	}
-	c, release := Compiler{}.ForBuild(ctx)
-	defer release()
+	c := newCompiler(ctx)
+	defer c.release()
 	var errs []error
 	for i := range t.Config.Indexing.StarTrees {
 		for _, name := range t.Config.Indexing.StarTrees[i].Dimensions {
@@ -83,6 +107,9 @@ func Check(ctx context.Context, t *schema.Table) error {
 			if _, err := c.CompileStarTreeMetric(t, &metrics[k]); err != nil {
 				errs = append(errs, fmt.Errorf("tableIndexConfig.starTreeIndexConfigs[%d]: %s: %w", i, metrics[k].String(), err))
 			}
+		}
+		if *c.keyBytes > maxKeyBytes {
+			return errLongKeys // instead of an error for each further expression
 		}
 	}
 	return errors.Join(errs...)

@@ -2,6 +2,7 @@ package startree
 
 import (
 	"errors"
+	"fmt"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -17,6 +18,23 @@ func TestExpressionsOfABuildShareOneLimit(t *testing.T) {
 	}
 	if second.Reserve(1) == nil {
 		t.Error("the second expression has its own limit")
+	}
+}
+
+func TestKeysOfABuildAreLimited(t *testing.T) {
+	var tree schema.StarTreeConfig
+	for i := range 450 {
+		tree.Metrics = append(tree.Metrics, schema.StarTreeMetric{Function: "MAX", Expression: fmt.Sprintf("s || repeat('x', %d)", 10_000+i)})
+	}
+	fields := []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}
+	table := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "t", Fields: fields}}
+	table.Config.Indexing.StarTrees = []schema.StarTreeConfig{tree}
+	if err := Check(t.Context(), table); !errors.Is(err, errLongKeys) {
+		t.Errorf("the check returned %.200v", err)
+	}
+	table.Config.Indexing.StarTrees[0].Metrics = tree.Metrics[:300]
+	if err := Check(t.Context(), table); err != nil {
+		t.Errorf("within the limit, the check returned %.200v", err)
 	}
 }
 

@@ -39,6 +39,9 @@ func (c Compiler) CompileStarTreeDimension(t *schema.Table, expression string) (
 	if !ok {
 		return nil, errNotComputable
 	}
+	if err := c.countKey(key); err != nil {
+		return nil, err
+	}
 	prog, err := eval.Compile(e, nil)
 	if err != nil {
 		return nil, err

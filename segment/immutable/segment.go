@@ -322,12 +322,32 @@ func (s *Segment) Check() error {
 // entryBytes is the approximate memory of the metadata of one column.
 const entryBytes = 1024
 
-// HeapEntries returns the size of a segment's metadata in units of one column. It counts the columns, the rejected
-// records, and the paths of JSON objects, which have no column.
-func HeapEntries(m *segment.Metadata) int {
-	n := len(m.Columns) + int(segment.RowErrorBytes(m.Errors)/entryBytes)
-	for i := range m.Columns {
-		if dir, ok := m.Columns[i].JSON.(*shred.Directory); ok {
+// HeapEntries returns the size of the metadata of a Segment or a Remote in units of one column, and 0 for other segments.
+func HeapEntries(seg segment.Segment) int {
+	switch s := seg.(type) {
+	case *Segment:
+		return heapEntries(s.footer)
+	case *Remote:
+		return heapEntries(s.footer)
+	}
+	return 0
+}
+
+// heapEntries counts the columns, including those of star-trees, and the paths of JSON objects, which have no column.
+// The texts whose length a user chooses count by their size.
+func heapEntries(f *format.Footer) int {
+	n, textBytes := 0, int(segment.RowErrorBytes(f.Meta.Errors))
+	count := func(c *format.Column) {
+		size := len(c.Meta.Name)
+		if c.Const != nil {
+			size += len(c.Const.B)
+		}
+		// The directory of a JSON column repeats the names, and an open column copies its constant.
+		n += 1 + 2*size/entryBytes
+	}
+	for i := range f.Columns {
+		count(&f.Columns[i])
+		if dir, ok := f.Columns[i].Meta.JSON.(*shred.Directory); ok {
 			for k := range dir.Paths {
 				if dir.Paths[k].Counts[segment.JSONObject] > 0 {
 					n++
@@ -335,7 +355,13 @@ func HeapEntries(m *segment.Metadata) int {
 			}
 		}
 	}
-	return n
+	for i := range f.StarTrees {
+		f.StarTrees[i].EachColumn(count)
+		for _, m := range f.StarTrees[i].Meta.Metrics {
+			textBytes += len(m.Key)
+		}
+	}
+	return n + textBytes/entryBytes
 }
 
 // HeapBytes estimates the memory of an open segment from its HeapEntries and the size of its file.

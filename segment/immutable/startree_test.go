@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
+	"runtime"
+	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -109,6 +111,42 @@ func TestStarTreeRoundTrip(t *testing.T) {
 	f(0, "sum(amount)", all-nulls, any3[0], segment.StarTreeDimension{Filtered: true, Set: some}, segment.StarTreeDimension{Needed: true})
 	f(0, "count()", 200, segment.StarTreeDimension{Filtered: true, Set: none, Nulls: true}, any3[1], any3[2])
 	f(1, "sum(amount)", all, make([]segment.StarTreeDimension, len(trees[1].Meta().Dimensions))...)
+}
+
+func TestHeapBytesCoverStarTrees(t *testing.T) {
+	f := func(trees, nameBytes int) {
+		t.Helper()
+		b, cfg := treeTable(100)
+		ix, name := &cfg.Table.Config.Indexing, strings.Repeat("a", nameBytes)
+		cfg.Table.Schema.Fields[3].Name, ix.StarTrees[0].Metrics[0].Column = name, name // the metric's key repeats the name
+		for range trees - 1 {
+			ix.StarTrees = append(ix.StarTrees, ix.StarTrees[0])
+		}
+		fs := vfs.NewMem()
+		if _, err := build.FromBatches(ctx, fs, "seg", []*column.Batch{b}, cfg); err != nil {
+			t.Fatal(err)
+		}
+		s, err := Open(fs, "seg", Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Release()
+		raw, footers := format.AppendFooter(nil, s.Directory()), make([]*format.Footer, 20)
+		before := testutil.LiveBytes()
+		for i := range footers {
+			if footers[i], err = format.ReadFooter(raw, s.end); err != nil {
+				t.Fatal(err)
+			}
+		}
+		used := (testutil.LiveBytes() - before) / int64(len(footers))
+		if estimate := HeapBytes(HeapEntries(s), s.SizeBytes()); estimate < used*3/4 {
+			t.Errorf("%d trees, names of %d bytes: the footer takes %d bytes, but the estimate is %d", trees, nameBytes, used, estimate)
+		}
+		runtime.KeepAlive(footers)
+		runtime.KeepAlive(raw)
+	}
+	f(32, 5)
+	f(8, 100_000)
 }
 
 func TestStarTreeBuildNeedsCompiler(t *testing.T) {

@@ -264,7 +264,7 @@ func (w *Work) openLeading(ctx context.Context, segs []*pb.Segment, limit int64)
 			return out, err
 		}
 		out = append(out, piece)
-		bytes += immutable.HeapBytes(immutable.HeapEntries(piece.Metadata()), seg.Bytes)
+		bytes += immutable.HeapBytes(immutable.HeapEntries(piece.Segment), seg.Bytes)
 	}
 	w.Progress(uint64(len(segs)), uint64(len(segs)), "building")
 	return out, nil

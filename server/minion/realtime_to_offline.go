@@ -111,7 +111,7 @@ func (m *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		m.pieces, m.rows, left = append(m.pieces, piece), m.rows+n, left[n:]
-		m.openBytes += immutable.HeapBytes(immutable.HeapEntries(file.Metadata()), 0)
+		m.openBytes += immutable.HeapBytes(immutable.HeapEntries(file), 0)
 		if m.sizes = m.sizes.Plus(sizes); m.rows == m.how.Rows {
 			if err := m.flush(ctx); err != nil {
 				return 0, err

@@ -260,9 +260,9 @@ func (h *Handle) Info() HandleInfo {
 	case h.stored.exists():
 		info.Summary, info.Local, info.Remote = h.stored.Summary, h.stored.local, !h.stored.local
 	case h.view != nil:
-		info.Summary = summarize(h.view.Metadata(), 0)
+		info.Summary = summarize(h.view.Metadata(), 0, 0)
 	case h.live != nil:
-		info.Summary = summarize(h.live.Metadata(), uint64(h.live.Bytes()))
+		info.Summary = summarize(h.live.Metadata(), uint64(h.live.Bytes()), 0)
 	}
 	return info
 }

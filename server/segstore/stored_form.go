@@ -16,13 +16,13 @@ type Summary struct {
 	FirstSeq, Bytes     uint64
 	Layout              string // see segment.Metadata.Layout
 	HasErrors           bool   // the segment describes rejected records
-	heapEntries         int32  // see immutable.HeapEntries
+	heapEntries         int32  // see immutable.HeapEntries; 0 unless the segment is stored
 }
 
-func summarize(m *segment.Metadata, bytes uint64) Summary {
+func summarize(m *segment.Metadata, bytes uint64, heapEntries int) Summary {
 	return Summary{
 		Rows: m.NumDocs, SchemaVersion: m.SchemaVersion, FirstSeq: m.FirstSeq, Bytes: bytes, Layout: m.Layout,
-		HasErrors: len(m.Errors) > 0, heapEntries: int32(immutable.HeapEntries(m)),
+		HasErrors: len(m.Errors) > 0, heapEntries: int32(heapEntries),
 	}
 }
 
@@ -39,11 +39,11 @@ type storedForm struct {
 }
 
 func fileForm(file *immutable.Segment) storedForm {
-	return storedForm{Summary: summarize(file.Metadata(), file.SizeBytes()), local: true, file: file}
+	return storedForm{Summary: summarize(file.Metadata(), file.SizeBytes(), immutable.HeapEntries(file)), local: true, file: file}
 }
 
 func remoteForm(r *immutable.Remote) storedForm {
-	return storedForm{Summary: summarize(r.Metadata(), r.SizeBytes()), object: r.Object(), remote: r}
+	return storedForm{Summary: summarize(r.Metadata(), r.SizeBytes(), immutable.HeapEntries(r)), object: r.Object(), remote: r}
 }
 
 func (f *storedForm) exists() bool { return f.local || f.object != nil }

@@ -92,6 +92,9 @@ var StoredShapes = []Shape{
 		"SELECT count(d ->> (# || repeat('x', 9000000))) FROM t", Then),
 	repeated("many star-tree metrics", 2500, `CREATE TABLE t (n int) WITH (config = '{"tableIndexConfig": {"starTreeIndexConfigs": `+
 		`[{"dimensionsSplitOrder": ["n"], "aggregationConfigs": [%s]}]}}')`, `{"aggregationFunction": "SUM", "expression": "n + #"}`, ","),
+	repeated("long star-tree keys", 380, steps(`CREATE TABLE t (k int, s text, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 128, config = '{"tableIndexConfig": `+
+		`{"starTreeIndexConfigs": [{"dimensionsSplitOrder": ["k"], "aggregationConfigs": [{"aggregationFunction": "SUM", "expression": "(%s)::int"}]}]}}')`,
+		each(3, steps("PUT INTO t SELECT generate_series(1, 1000)", "ALTER TABLE t ADD c# int", idle), Then)), "s > repeat(''x'', 10000 + #)", " OR "),
 	repeated("repeated TRUNCATE", 60_000, steps("CREATE TABLE p (k int PRIMARY KEY)", "CREATE TABLE t ("+each(50, "c# int REFERENCES p", ",")+")",
 		"TRUNCATE %s, t"), "p", ","),
 	repeated("view of an altered table", 3000, steps("CREATE TABLE t ("+each(1500, strings.Repeat("c", 55)+"# int", ",")+")",

@@ -46,6 +46,9 @@ func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 // needs a search, which would cause branch mispredictions.
 const marksPerRun = 8
 
+// HeapBytes returns the size of the skip index, which is not stored in the file.
+func (r *Runs) HeapBytes() int64 { return 4 * int64(len(r.marks)) }
+
 // mark builds the skip index up to document last.
 func (r *Runs) mark(last uint32) {
 	for last>>r.shift >= uint32(min(maxMarks, marksPerRun*len(r.starts))) {

@@ -4,13 +4,14 @@
 // Opening a file reads only the footer. The first use of a column verifies its checksums and every
 // offset, width, id and bitmap, so that later reads need no validation.
 //
-// Lock order: View.mu, then the mutex of the block cache.
+// Lock order: View.mu, then the mutex of the block cache. The largeColumn.mu of a derived column precedes that of its base.
 package immutable
 
 import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -47,6 +48,7 @@ type Segment struct {
 	// identity is allocated separately, so that cache keys do not keep the segment alive.
 	identity *segment.Identity
 	memo     segment.Memo
+	retained retainedColumns
 
 	decryption *decryption // nil unless the file is encrypted
 }
@@ -56,7 +58,8 @@ type lazyColumn struct {
 	once   sync.Once
 	col    *Column
 	err    error
-	opened atomic.Bool // true once col and err are set
+	large  *largeColumn // set instead of col if the column exceeds maxSmallColumnBytes
+	opened atomic.Bool  // true once col, large and err are set
 
 	// pruning holds the column's segment pruning indexes, such as a bloom filter. They are separate
 	// from col so that they can be read without opening the column.
@@ -226,18 +229,39 @@ func (s *Segment) column(i int) (*Column, error) {
 		return nil, segment.ErrClosed
 	}
 	l := &s.columns[i]
+	var c *Column // keeps a large column alive from its first opening
 	l.once.Do(func() {
-		entry := &s.footer.Columns[i]
-		l.err = segment.Guard(func() (err error) {
-			l.col, err = s.openColumn(entry, s.NumDocs())
-			return err
-		})
-		if l.err != nil {
-			l.err = fmt.Errorf("column %q: %w", entry.Meta.Name, l.err)
+		if c, l.err = s.openListed(i); l.err == nil && c.heapBytes() > maxSmallColumnBytes {
+			l.large = &largeColumn{col: weak.Make(c)}
+		} else {
+			l.col = c
 		}
 		l.opened.Store(true)
 	})
-	return l.col, l.err
+	if l.large == nil {
+		return l.col, l.err
+	}
+	if c == nil {
+		var err error
+		if c, err = l.large.get(func() (*Column, error) { return s.openListed(i) }); err != nil {
+			return nil, err
+		}
+	}
+	s.retained.add(c)
+	return c, nil
+}
+
+// openListed opens column i of the footer.
+func (s *Segment) openListed(i int) (c *Column, err error) {
+	entry := &s.footer.Columns[i]
+	err = segment.Guard(func() (err error) {
+		c, err = s.openColumn(entry, s.NumDocs())
+		return err
+	})
+	if err != nil {
+		return nil, fmt.Errorf("column %q: %w", entry.Meta.Name, err)
+	}
+	return c, nil
 }
 
 // Retain implements segment.Segment.
@@ -261,7 +285,11 @@ func (s *Segment) Release() {
 	}
 	if n == 0 {
 		for i := range s.columns {
-			if c := s.columns[i].col; c != nil && c.dict != nil {
+			c := s.columns[i].col
+			if large := s.columns[i].large; large != nil {
+				c = large.col.Value()
+			}
+			if c != nil && c.dict != nil {
 				c.dict.Clear()
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// An open segment holds its decoded footer on the heap and, if it is a local file, a memory mapping.
+// An open segment holds its decoded footer and its large columns on the heap and, if it is a local file, a memory mapping.
 // Both are limited, so a durable segment can be closed. Its handle then keeps only a Summary, and
 // the next query that needs the segment opens it again.
 //

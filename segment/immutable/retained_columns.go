@@ -1,0 +1,91 @@
+package immutable
+
+import (
+	"sync"
+	"sync/atomic"
+	"unsafe"
+	"weak"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Most open columns only point into the file, and HeapBytes covers them. A large column also has parts on the heap,
+// such as a dictionary of decimals. A segment keeps those columns only while somebody counts their memory. Otherwise
+// they last while they are in use, so a merge or a scan of many segments does not accumulate them.
+
+// maxSmallColumnBytes is the largest Column.heapBytes that is not counted.
+const maxSmallColumnBytes = entryBytes
+
+// heapBytes estimates the parts of c that were decoded onto the heap when it was opened.
+func (c *Column) heapBytes() (n int64) {
+	if c.dict != nil && c.meta.Type.Kind() == schema.KindDecimal {
+		n += int64(c.dict.Len()) * int64(unsafe.Sizeof(column.Decimal{}))
+	}
+	if c.runs != nil {
+		n += c.runs.HeapBytes()
+	}
+	if c.nulls != nil {
+		const containerRows, containerBytes = 1 << 16, 64
+		n += int64(c.rows/containerRows) * containerBytes
+	}
+	if l, ok := c.vals.(*listValues); ok {
+		n += l.child.heapBytes()
+	}
+	return n
+}
+
+// largeColumn refers to a column that exceeds maxSmallColumnBytes. It is safe for concurrent use.
+type largeColumn struct {
+	mu  sync.Mutex // held while the column is opened again
+	col weak.Pointer[Column]
+}
+
+// get returns the column, and calls open if it has been collected.
+func (l *largeColumn) get(open func() (*Column, error)) (*Column, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c := l.col.Value(); c != nil {
+		return c, nil
+	}
+	c, err := open()
+	if err != nil {
+		return nil, err
+	}
+	l.col = weak.Make(c)
+	return c, nil
+}
+
+// retainedColumns keeps the large columns of a segment alive. It is safe for concurrent use.
+type retainedColumns struct {
+	mu      sync.Mutex
+	counter *atomic.Int64 // includes bytes; nil if no columns are retained
+	bytes   int64
+	columns map[*Column]struct{}
+}
+
+func (r *retainedColumns) add(c *Column) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if _, known := r.columns[c]; known || r.counter == nil {
+		return
+	}
+	if r.columns == nil {
+		r.columns = map[*Column]struct{}{}
+	}
+	size := c.heapBytes()
+	r.columns[c], r.bytes = struct{}{}, r.bytes+size
+	r.counter.Add(size)
+}
+
+// RetainColumns makes the segment keep the large columns that are used from now on, and add their memory to counter.
+// It first drops the columns that it has kept so far, and subtracts them from the previous counter. counter may be nil.
+func (s *Segment) RetainColumns(counter *atomic.Int64) {
+	r := &s.retained
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.counter != nil {
+		r.counter.Add(-r.bytes)
+	}
+	r.counter, r.bytes, r.columns = counter, 0, nil
+}

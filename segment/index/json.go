@@ -2,7 +2,9 @@ package index
 
 import (
 	"encoding/binary"
+	"slices"
 	"sort"
+	"unsafe"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -31,10 +33,10 @@ import (
 // Array indexes are stored as terms of a synthetic path that ends in keyPosition. JSON is safe for
 // concurrent use.
 type JSON struct {
-	options segment.JSONOptions
+	options []byte // decoded for each use, because the lists can be long and every segment repeats them
 	paths   stringList
 	terms   stringList
-	first   []int64 // first term of each path
+	first   *encoding.FOR[int64] // first term of each path
 	records *encoding.FOR[int64]
 	posts   *Inverted
 	docs    uint32
@@ -86,11 +88,8 @@ const maxJSONParts = 1 << 30
 
 func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
 	r := partReader{b: b}
-	x.options.MaxLevels = int(r.uvarint())
-	x.options.ExcludeArrays = r.uvarint() != 0
-	for _, l := range []*[]string{&x.options.Include, &x.options.Exclude, &x.options.ExcludeFields} {
-		*l = r.strings()
-	}
+	x.options = b
+	r.options()
 	p, t, records := r.uvarint(), r.uvarint(), r.uvarint()
 	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || records >= 1<<32 {
 		return 0, 0, segment.Corruptf("invalid JSON index options")
@@ -100,16 +99,23 @@ func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
 }
 
 func (x *JSON) readFirst(b []byte, paths, terms int) error {
-	f, err := encoding.NewFOR[int64](b, paths+1)
-	if err != nil {
+	var err error
+	if x.first, err = encoding.NewFOR[int64](b, paths+1); err != nil {
 		return err
 	}
-	x.first = make([]int64, paths+1)
-	f.Read(0, x.first)
-	if x.first[0] != 0 || x.first[paths] != int64(terms) || !sort.SliceIsSorted(x.first, func(i, j int) bool { return x.first[i] < x.first[j] }) {
+	first := make([]int64, paths+1)
+	x.first.Read(0, first)
+	if first[0] != 0 || first[paths] != int64(terms) || !slices.IsSorted(first) {
 		return segment.Corruptf("the term list of a JSON index is inconsistent with its path list")
 	}
 	return nil
+}
+
+// termsOf returns the ids [from, to) of a path's terms.
+func (x *JSON) termsOf(path int) (from, to int) {
+	var bounds [2]int64
+	x.first.Read(uint32(path), bounds[:])
+	return int(bounds[0]), int(bounds[1])
 }
 
 // Sizes returns the number of paths, terms and flattened records.
@@ -202,7 +208,11 @@ func (c *recordCursor) load(record uint32) {
 }
 
 // covers reports whether the index holds all values of a path.
-func (x *JSON) covers(p jsonmatch.Path) bool { return coversPath(&x.options, p) }
+func (x *JSON) covers(p jsonmatch.Path) bool {
+	r := partReader{b: x.options}
+	options := r.options()
+	return coversPath(&options, p)
+}
 
 // partReader decodes varints and strings. It sets bad on truncated input.
 type partReader struct {
@@ -220,13 +230,20 @@ func (r *partReader) uvarint() uint64 {
 	return v
 }
 
+// options returns options whose strings point into the input.
+func (r *partReader) options() segment.JSONOptions {
+	o := segment.JSONOptions{MaxLevels: int(r.uvarint()), ExcludeArrays: r.uvarint() != 0}
+	o.Include, o.Exclude, o.ExcludeFields = r.strings(), r.strings(), r.strings()
+	return o
+}
+
 func (r *partReader) string() string {
 	n := r.uvarint()
 	if n > uint64(len(r.b)) {
 		r.b, r.bad = nil, true
 		return ""
 	}
-	s := string(r.b[:n])
+	s := unsafe.String(unsafe.SliceData(r.b), n)
 	r.b = r.b[n:]
 	return s
 }

@@ -34,7 +34,8 @@ func (x *JSON) Terms(c *jsonmatch.Cond) int {
 			n += len(test.Values)
 		default:
 			if i, ok := x.find(t.Path.Key()); ok {
-				n += int(x.first[i+1] - x.first[i])
+				from, to := x.termsOf(i)
+				n += to - from
 			}
 		}
 	})
@@ -144,7 +145,7 @@ func (x *JSON) matchTest(c *jsonmatch.Cond, stop func() error) (*roaring.Bitmap,
 
 // eachTerm calls f for the posting lists whose union satisfies t.
 func (x *JSON) eachTerm(t jsonmatch.Test, path int, stop func() error, f func(id int) error) error {
-	lo, hi := int(x.first[path]), int(x.first[path+1])
+	lo, hi := x.termsOf(path)
 	switch t := t.(type) {
 	case jsonmatch.Exists:
 		return f(x.terms.n + path)
@@ -189,7 +190,8 @@ func (x *JSON) atPositions(p jsonmatch.Path, records *roaring.Bitmap) error {
 		path, ok := x.find(p[:i+1].Key() + string([]byte{keyPosition}))
 		id, found := 0, false
 		if ok {
-			id, found = x.terms.find(int(x.first[path]), int(x.first[path+1]), []byte(strconv.Itoa(s.Index)))
+			from, to := x.termsOf(path)
+			id, found = x.terms.find(from, to, []byte(strconv.Itoa(s.Index)))
 		}
 		if !found {
 			records.Clear()

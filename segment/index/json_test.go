@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -268,4 +269,23 @@ func TestJSONNegationsCanBeCanceled(t *testing.T) {
 	if _, _, _, err := x.Match(c, func() error { checks++; return nil }); err != nil || checks < 100 {
 		t.Errorf("%d checks for cancellation, error %v", checks, err)
 	}
+}
+
+func TestOpenJSONKeepsNoCopies(t *testing.T) {
+	var members []string
+	for i := range 20_000 {
+		members = append(members, fmt.Sprintf(`"k%d": 1`, i))
+	}
+	buf := buildJSON(t, segment.JSONOptions{ExcludeFields: []string{strings.Repeat("x", 200_000)}}, []string{"{" + strings.Join(members, ",") + "}"})
+	open, before := make([]*JSON, 20), testutil.LiveBytes()
+	for i := range open {
+		var err error
+		if open[i], err = OpenJSON(buf, 1); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if each := (testutil.LiveBytes() - before) / int64(len(open)); each > 50_000 {
+		t.Errorf("an open index takes %d bytes", each)
+	}
+	runtime.KeepAlive(open)
 }

@@ -95,6 +95,12 @@ var StoredShapes = []Shape{
 	repeated("long star-tree keys", 380, steps(`CREATE TABLE t (k int, s text, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 128, config = '{"tableIndexConfig": `+
 		`{"starTreeIndexConfigs": [{"dimensionsSplitOrder": ["k"], "aggregationConfigs": [{"aggregationFunction": "SUM", "expression": "(%s)::int"}]}]}}')`,
 		each(3, steps("PUT INTO t SELECT generate_series(1, 1000)", "ALTER TABLE t ADD c# int", idle), Then)), "s > repeat(''x'', 10000 + #)", " OR "),
+	repeated("long JSON index options", 700_000, steps(`CREATE TABLE t (k int, d jsonb, KEY (k)) WITH SYSTEM VERSIONING WITH (buckets = 128, `+
+		`config = '{"tableIndexConfig": {"jsonIndexConfigs": {"d": {"excludeFields": ["%s"]}}}}')`,
+		each(8, steps("PUT INTO t SELECT i, to_jsonb(i) FROM generate_series(1, 1000) i", "ALTER TABLE t ADD c# int"), Then), idle,
+		`SELECT count(*) FROM t WHERE json_match(d, '"$.a" = 1')`), "x", ""),
+	sized("dictionaries of decimals", 2_000_000, steps("CREATE TABLE t ("+each(16, "c# numeric", ",")+") WITH (inverted = '"+each(16, "c#", ",")+"')",
+		"INSERT INTO t SELECT "+each(16, "i", ",")+" FROM generate_series(1, #) i", seal, idle, "SELECT count(t.*) FROM t")),
 	repeated("repeated TRUNCATE", 60_000, steps("CREATE TABLE p (k int PRIMARY KEY)", "CREATE TABLE t ("+each(50, "c# int REFERENCES p", ",")+")",
 		"TRUNCATE %s, t"), "p", ","),
 	repeated("view of an altered table", 3000, steps("CREATE TABLE t ("+each(1500, strings.Repeat("c", 55)+"# int", ",")+")",

@@ -61,7 +61,7 @@ func (s *State) CatalogBytes(counts func(owner string) bool) map[string]int64 {
 	sums, ownerOf := map[string]int64{}, s.CachedOwner()
 	for tab := range s.Tables() {
 		if owner := ownerOf(tab.Id); counts(owner) {
-			sums[owner] += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab.Id)
+			sums[owner] += BucketBytes(tab)*int64(clusterstate.Buckets(tab)) + s.storedBytes(tab) + s.backlogBytes(tab)
 		}
 	}
 	for o := range s.ObjectsExceptTags() {
@@ -79,13 +79,19 @@ func (s *State) CatalogBytes(counts func(owner string) bool) map[string]int64 {
 
 // backlogBytes estimates the memory of a table's segments that have yet to be built. Each change of its columns adds
 // one for every bucket, far faster than servers can build them.
-func (s *State) backlogBytes(tableID uint32) (n int64) {
-	for seg := range s.PendingSegments(tableID) {
-		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
-			n += endedSegmentBytes
+// The segments of a schema version also keep that version's definition in memory.
+func (s *State) backlogBytes(tab *pb.Table) (n int64) {
+	versions := map[uint32]bool{}
+	for seg := range s.PendingSegments(tab.Id) {
+		if seg.Status != pb.SegmentStatus_SEGMENT_ENDED {
+			continue
+		}
+		if n += endedSegmentBytes; seg.SchemaVersion != tab.SchemaVersion {
+			versions[seg.SchemaVersion] = true
 		}
 	}
-	return n
+	const configCopies = 2 // as text and decoded
+	return n + int64(len(versions)*configCopies*len(tab.ConfigJson))
 }
 
 // BucketBytes estimates the memory of one empty bucket of a table.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -36,9 +37,23 @@ func TestCatalogBytesCountsUnbuiltSegments(t *testing.T) {
 	h := newHistory(t)
 	before := h.st.CatalogBytes(everyOwner)[""]
 	for i, status := range []pb.SegmentStatus{pb.SegmentStatus_SEGMENT_ENDED, pb.SegmentStatus_SEGMENT_COMMITTED} {
-		h.st.segments.Set(&pb.Segment{Name: status.String(), TableId: h.a, Sequence: uint64(i), Status: status})
+		h.st.segments.Set(&pb.Segment{Name: status.String(), TableId: h.a, Sequence: uint64(i), Status: status, SchemaVersion: h.st.Table(h.a).SchemaVersion})
 	}
 	if grown := h.st.CatalogBytes(everyOwner)[""] - before; grown != endedSegmentBytes {
 		t.Errorf("got %d more bytes, want %d", grown, endedSegmentBytes)
+	}
+}
+
+func TestCatalogBytesCountsDefinitionsOfUnbuiltSegments(t *testing.T) {
+	h := newHistory(t)
+	tab := clone(h.st.Table(h.a))
+	tab.SchemaVersion, tab.ConfigJson = 3, make([]byte, 100_000)
+	h.st.tables.Set(key32(h.a), tab)
+	before := h.st.CatalogBytes(everyOwner)[""]
+	for i, version := range []uint32{1, 1, 2, 3} {
+		h.st.segments.Set(&pb.Segment{Name: fmt.Sprint("s", i), TableId: h.a, Sequence: uint64(i), Status: pb.SegmentStatus_SEGMENT_ENDED, SchemaVersion: version})
+	}
+	if grown, want := h.st.CatalogBytes(everyOwner)[""]-before, int64(4*endedSegmentBytes+2*200_000); grown != want {
+		t.Errorf("got %d more bytes, want %d", grown, want)
 	}
 }

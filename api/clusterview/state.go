@@ -65,12 +65,12 @@ func (t *Table) DeleteIndex() uint64 {
 }
 
 // At returns the table's definition at a schema version. A segment's rows are always decoded with
-// the version that the segment records.
+// the version that the segment records. Callers share the result, and must not modify it.
 func (t *Table) At(version uint32) (*schema.Table, error) {
 	if t.Def != nil && t.Def.Schema.Version == version {
 		return t.Def, nil
 	}
-	return clusterstate.DecodeTableAt(t.msg, version)
+	return clusterstate.SharedTableAt(t.msg, version)
 }
 
 // DefAtCommit returns a temporal table's definition as of a commit, with the column names of that

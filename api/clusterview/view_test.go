@@ -286,6 +286,10 @@ func TestTableAtOlderSchema(t *testing.T) {
 	}
 	f(2, 2)
 	f(1, 1)
+	first, _ := tab.At(1)
+	if second, _ := tab.At(1); first == nil || first == tab.Def || first != second {
+		t.Error("two segments of an older schema version do not share its definition")
+	}
 	if _, err := tab.At(9); err == nil {
 		t.Error("an unknown version was found")
 	}

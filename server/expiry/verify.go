@@ -52,9 +52,8 @@ type RowVerifier struct {
 	Verified, Removed, Uncovered uint64
 
 	rows       digester
-	head       uint64                   // number of the last commit that verify has read
-	defs       map[uint32]*schema.Table // cached table definitions, by schema version
-	incomplete []rowRange               // commits that lack rows
+	head       uint64     // number of the last commit that verify has read
+	incomplete []rowRange // commits that lack rows
 }
 
 // rowRange is the part of a commit that belongs to one bucket.
@@ -133,7 +132,7 @@ func (v *RowVerifier) verify(ctx context.Context, commits iter.Seq2[*pb.Commit, 
 	// because it has digests of the remaining rows of all commits that have lost rows.
 	var removal *pb.Removal
 	defer func() { // a rewrite keeps the verifiers of all buckets
-		v.defs, v.incomplete, v.rows = nil, nil, digester{segs: v.rows.segs}
+		v.incomplete, v.rows = nil, digester{segs: v.rows.segs}
 	}()
 	positions := clusterstate.NewRowPositions(v.Table)
 	for c, err := range commits {
@@ -163,13 +162,9 @@ func (v *RowVerifier) mismatch(first, last uint64, what string) error {
 
 // useSchema makes v.rows read the columns of a schema version.
 func (v *RowVerifier) useSchema(version uint32) (err error) {
-	if v.defs == nil {
-		v.defs = map[uint32]*schema.Table{}
+	if v.rows.def == nil || v.rows.def.Schema.Version != version {
+		v.rows.def, err = clusterstate.SharedTableAsOf(v.Table, version)
 	}
-	if v.defs[version] == nil {
-		v.defs[version], err = clusterstate.DecodeTableAsOf(v.Table, version)
-	}
-	v.rows.def = v.defs[version]
 	return err
 }
 

@@ -89,7 +89,7 @@ func (w *Work) bucketWriter(ctx context.Context, target *pb.Table, inputs []buil
 		counts.Errors = append(counts.Errors, m.Errors[:min(len(m.Errors), maxRowErrors-len(counts.Errors))]...)
 	}
 	return &rebucket.Writer{
-		Table: target, MaxBytes: mergeLimit() / 4,
+		Table: target, MaxBytes: mergeLimit() / 4, MaxBuilderBytes: mergeLimit(),
 		Config: func(seg *pb.Segment, meta *segment.Metadata) (build.Config, error) {
 			meta.Name = segment.Name(target.Name, seg.Partition, seg.Sequence, nameTimestamp())
 			meta.Records, meta.Rejected, meta.Errors = counts.Records, counts.Rejected, counts.Errors

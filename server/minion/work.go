@@ -229,7 +229,7 @@ func (w *Work) Config(version uint32, meta *segment.Metadata) (build.Config, err
 	if version == 0 {
 		version = w.Attempt.Table.SchemaVersion
 	}
-	def, err := clusterstate.DecodeTableAt(w.Attempt.Table, version)
+	def, err := clusterstate.SharedTableAt(w.Attempt.Table, version)
 	if err != nil {
 		return build.Config{}, err
 	}

@@ -3,9 +3,12 @@
 package rebucket
 
 import (
+	"fmt"
+
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -27,6 +30,8 @@ type Writer struct {
 	// MaxBytes limits the decoded size of the rows that all buckets hold in memory. Building a segment takes several
 	// times the size of its largest column, so a segment also ends once its build would take more than twice MaxBytes.
 	MaxBytes int64
+	// MaxBuilderBytes limits the memory of the buckets' columns apart from their rows. 0 means no limit.
+	MaxBuilderBytes int64
 	// Config returns the configuration of a new segment. It must name the segment in meta, and use meta.
 	Config func(seg *pb.Segment, meta *segment.Metadata) (build.Config, error)
 	// Store writes a segment. seg describes its place in its partition.
@@ -36,7 +41,7 @@ type Writer struct {
 
 	open  []*openSegment // by bucket
 	bytes int64
-	defs  map[uint32]*schema.Table // by schema version
+	def   *schema.Table // the latest result of definition
 	// micros is the time at which the rows that are being added were first stored.
 	micros int64
 }
@@ -54,14 +59,14 @@ func (w *Writer) start() {
 	for b := schema.Bucket(len(w.Buckets)); b < n; b++ {
 		w.Buckets = append(w.Buckets, clusterstate.RewrittenBucket{End: b.FirstSeq()})
 	}
-	w.open, w.defs = make([]*openSegment, n), map[uint32]*schema.Table{}
+	w.open = make([]*openSegment, n)
 }
 
 func (w *Writer) definition(version uint32) (_ *schema.Table, err error) {
-	if w.defs[version] == nil {
-		w.defs[version], err = clusterstate.DecodeTableAt(w.Table, version)
+	if w.def == nil || w.def.Schema.Version != version {
+		w.def, err = clusterstate.SharedTableAt(w.Table, version)
 	}
-	return w.defs[version], err
+	return w.def, err
 }
 
 // split returns the indexes of the rows that belong to each bucket.
@@ -110,9 +115,25 @@ func (w *Writer) segmentFor(b schema.Bucket, version uint32) (_ *openSegment, er
 	if s.cfg, err = w.Config(seg, meta); err != nil {
 		return nil, err
 	}
+	if err := w.checkBuilders(s.cfg.Table); err != nil {
+		return nil, err
+	}
 	s.rows, err = build.NewBuilder(s.cfg)
 	w.open[b] = s
 	return s, err
+}
+
+// checkBuilders returns an error if empty builders of def for all buckets would take too much memory. Writing segments
+// early would not help, because every batch of rows opens them again. An old schema version can have far more columns
+// than the limit on an owner's definitions has counted for the new buckets.
+func (w *Writer) checkBuilders(def *schema.Table) error {
+	const columnBytes = 2560
+	columns := len(def.Schema.Fields)
+	if need := int64(len(w.open)*columns) * columnBytes; w.MaxBuilderBytes > 0 && need > w.MaxBuilderBytes {
+		return fmt.Errorf("out of memory: %d buckets of rows that were written with %d columns take %s, but the limit is %s; "+
+			"use fewer buckets or a minion with more memory", len(w.open), columns, resource.Bytes(need), resource.Bytes(w.MaxBuilderBytes))
+	}
+	return nil
 }
 
 // add appends rows to a bucket. seqs holds their sequence numbers, or is nil for the next unused ones.

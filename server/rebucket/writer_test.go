@@ -38,3 +38,22 @@ func TestWriterLimitsTheMemoryOfBuilds(t *testing.T) {
 		t.Errorf("stored %d of %d rows; error: %v", stored, rows, err)
 	}
 }
+
+func TestWriterLimitsTheColumnsOfAllBuckets(t *testing.T) {
+	def := &schema.Table{Schema: &schema.Schema{}}
+	for i := range 100 {
+		def.Schema.Fields = append(def.Schema.Fields, schema.Field{ID: uint32(i + 1), Name: fmt.Sprint("c", i), Type: schema.Text})
+	}
+	for lastBucket, fits := range map[uint32]bool{1: true, 127: false} {
+		w := &Writer{
+			Table: &pb.Table{LastBucket: lastBucket}, MaxBytes: 1 << 20, MaxBuilderBytes: 4 << 20,
+			Config: func(_ *pb.Segment, meta *segment.Metadata) (build.Config, error) {
+				return build.Config{Table: def, Meta: meta}, nil
+			},
+		}
+		w.start()
+		if _, err := w.segmentFor(0, 0); (err == nil) != fits {
+			t.Errorf("%d buckets: got error %v", lastBucket+1, err)
+		}
+	}
+}

@@ -23,6 +23,8 @@ type pruner struct {
 	block *block
 	segs  []*pb.Segment
 	at    int
+	// dropped is that of the listing.
+	dropped droppedColumns
 	// ranges is the method value currentRange, which is stored to allocate it only once.
 	ranges pruning.RangeFunc
 }
@@ -34,6 +36,7 @@ func (p *pruner) matches(ctx *fn.Context, lst *listing, leaf *plan.Leaf, skip Bu
 	if p.ranges == nil {
 		p.ranges = p.currentRange
 	}
+	p.dropped = lst.dropped
 	for _, part := range lst.partitions {
 		if root := treemap.Root(part.sealed); root != nil && !skip.Has(part.bucket()) {
 			p.descend(ctx, root, leaf, f)
@@ -49,7 +52,7 @@ func (p *pruner) matches(ctx *fn.Context, lst *listing, leaf *plan.Leaf, skip Bu
 
 func (p *pruner) descend(ctx *fn.Context, n *segmentNode, leaf *plan.Leaf, f func(seg *pb.Segment, sealed bool)) {
 	segs, children := treemap.Contents(n)
-	p.block, p.segs, p.at = blockOf(n), segs, -1
+	p.block, p.segs, p.at = blockOf(n, p.dropped), segs, -1
 	if !pruning.CanMatch(ctx, leaf, p.ranges) {
 		return
 	}
@@ -65,7 +68,7 @@ func (p *pruner) descend(ctx *fn.Context, n *segmentNode, leaf *plan.Leaf, f fun
 
 // currentRange returns a column's range in the block or segment that p is at.
 func (p *pruner) currentRange(c *plan.LeafCol) pruning.Range {
-	if c.ID == 0 {
+	if c.ID == 0 || p.dropped.has(c.ID) { // a query of the past can read a dropped column
 		return pruning.Unbounded
 	}
 	if p.at >= 0 {
@@ -167,23 +170,26 @@ type blockColumn struct {
 }
 
 // block returns the merged statistics of p's sealed segments, or nil if there are none.
-func (p *partition) block() *block {
+func (p *partition) block(dropped droppedColumns) *block {
 	if root := treemap.Root(p.sealed); root != nil {
-		return blockOf(root)
+		return blockOf(root, dropped)
 	}
 	return nil
 }
 
-func blockOf(n *segmentNode) *block { return treemap.Summary(n, newBlock) }
+// blockOf returns the merged statistics of n. All listings that share a node have the same dropped columns.
+func blockOf(n *segmentNode, dropped droppedColumns) *block {
+	return treemap.Summary(n, func(n *segmentNode) *block { return newBlock(n, dropped) })
+}
 
-func newBlock(n *segmentNode) *block {
+func newBlock(n *segmentNode, dropped droppedColumns) *block {
 	b := &block{}
 	segs, children := treemap.Contents(n)
 	for _, seg := range segs {
-		b.addSegment(statsOf(seg))
+		b.addSegment(statsOf(seg), dropped)
 	}
 	for _, child := range children {
-		other := blockOf(child)
+		other := blockOf(child, dropped)
 		b.segments, b.rows = b.segments+other.segments, b.rows+other.rows
 		for _, c := range other.columns {
 			b.ensureColumn(c.id).merge(c)
@@ -199,12 +205,15 @@ func newBlock(n *segmentNode) *block {
 	return b
 }
 
-func (b *block) addSegment(stats *segment.Stats) {
+func (b *block) addSegment(stats *segment.Stats, dropped droppedColumns) {
 	b.segments++
 	b.rows += float64(stats.NumDocs)
 	ranges, col := pruning.StatsRanges(stats), &plan.LeafCol{}
 	for i := range stats.Columns {
 		c := &stats.Columns[i]
+		if dropped.has(c.ID) {
+			continue
+		}
 		col.ID = c.ID
 		merged := b.ensureColumn(c.ID)
 		merged.widen(1, ranges(col), c.Partitions)

@@ -21,6 +21,7 @@ type listing struct {
 	table      *clusterview.Table
 	key        *BucketKey   // how rows are hashed into buckets; nil if the table is not bucketed by a key
 	partitions []*partition // sorted by ID; none is empty
+	dropped    droppedColumns
 	// unsealed holds the segments that are not committed or whose statistics are unreadable. They can
 	// be pruned only with their whole bucket.
 	unsealed segmentTree
@@ -114,12 +115,15 @@ func (lst *listing) describes(t *clusterview.Table) bool {
 }
 
 // updated returns the listing of t, given that of another version of the table, or nil. Its cost
-// depends on the number of segments that differ and on the number of partitions.
+// depends on the number of segments that differ and on the number of partitions, unless a column was dropped in between.
 func (lst *listing) updated(t *clusterview.Table) *listing {
-	if lst == nil {
+	var dropped droppedColumns
+	if lst != nil && lst.table != nil && lst.table.Def == t.Def {
+		dropped = lst.dropped
+	} else if dropped = droppedColumnsOf(t.Def); lst == nil || !dropped.equal(lst.dropped) {
 		lst = &listing{}
 	}
-	next := &listing{table: t, key: BucketKeyOf(t), partitions: slices.Clone(lst.partitions), unsealed: lst.unsealed, counts: lst.counts}
+	next := &listing{table: t, key: BucketKeyOf(t), dropped: dropped, partitions: slices.Clone(lst.partitions), unsealed: lst.unsealed, counts: lst.counts}
 	copied := map[*partition]bool{}
 	for was, is := range t.Changed(lst.table) {
 		next.apply(was, -1, copied)
@@ -129,7 +133,7 @@ func (lst *listing) updated(t *clusterview.Table) *listing {
 	servers := map[string]int{}
 	for _, p := range next.partitions {
 		maps.Copy(servers, p.served)
-		p.block() // merges the changed statistics now, so that concurrent queries do not each do it
+		p.block(dropped) // merges the changed statistics now, so that concurrent queries do not each do it
 	}
 	next.servers = slices.Sorted(maps.Keys(servers))
 	return next

@@ -140,6 +140,32 @@ func TestUpdatedListingsEqualNewOnes(t *testing.T) {
 	}
 }
 
+func TestListingsOmitDroppedColumns(t *testing.T) {
+	r := &Router{}
+	f := func(name string, index uint64, wantMerged bool, next uint32, ids ...uint32) {
+		t.Helper()
+		def := &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{NextColumnID: next}}
+		for _, id := range ids {
+			def.Schema.Fields = append(def.Schema.Fields, schema.Field{ID: id})
+		}
+		st := changed(stateOf([]string{"a"}), false, ranged("low", 1, 2), ranged("high", 8, 9))
+		st.Index, st.Tables[1].Def = index, def
+		lst := r.listings.of(st, 1)
+		if merged := lst.partitions[0].block(lst.dropped).column(3) != nil; merged != wantMerged {
+			t.Errorf("%s: the listing has merged the column: %v", name, merged)
+		}
+		// A query of the past still finds its rows, although without pruning.
+		if got, want := route(t, r, st, leafOf(equals(t, 1))).Pruned, map[bool]int{true: 1}[wantMerged]; got != want {
+			t.Errorf("%s: %d segments were pruned, want %d", name, got, want)
+		}
+	}
+	f("current", 10, true, 4, 1, 2, 3)
+	f("dropped", 12, false, 4, 1, 2)
+	f("older state", 11, true, 4, 1, 2, 3)
+	f("added", 13, false, 5, 1, 2, 4)
+	f("another column", 14, true, 5, 1, 3, 4)
+}
+
 // The work of a selective query after a change grows only with the depth of the trees.
 func TestCostFollowsTheChange(t *testing.T) {
 	cost := func(n int) (ranges int, allocs float64) {

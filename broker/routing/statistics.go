@@ -110,10 +110,13 @@ func (lst *listing) cachedColumn(id uint32) plan.ColumnStatistics {
 
 // column merges a column's statistics over the partitions.
 func (lst *listing) column(id uint32) (out plan.ColumnStatistics) {
+	if lst.dropped.has(id) {
+		return out
+	}
 	var all blockColumn
 	rows := 0.0
 	for _, p := range lst.partitions {
-		if b := p.block(); b != nil {
+		if b := p.block(lst.dropped); b != nil {
 			rows += b.rows
 			if c := b.column(id); c != nil {
 				all.merge(c)

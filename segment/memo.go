@@ -13,6 +13,12 @@ const memoSlots = 8
 
 type memoEntry struct{ key, value any }
 
+// DecodedColumn is a Column that can have large parts on the heap.
+type DecodedColumn interface {
+	// UncountedBytes returns the memory that only the column's users keep alive, and that they should be charged for.
+	UncountedBytes() int64
+}
+
 // Memoizer is a segment with a Memo.
 type Memoizer interface{ Memo() *Memo }
 

@@ -69,7 +69,7 @@ func newSegPlan(q *query, seg segment.Segment) (*segPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	return sp, sp.memory.Cover(q.Mem.Account, alloc.filter.PlanBytes()-freePlanBytes)
+	return sp, sp.memory.Cover(q.Mem.Account, alloc.filter.PlanBytes()+alloc.view.DecodedBytes()-freePlanBytes)
 }
 
 // freePlanBytes is the part of a segment's plan that is not charged. An ordinary query thus needs no higher

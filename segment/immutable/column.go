@@ -2,6 +2,7 @@ package immutable
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -28,6 +29,8 @@ type Column struct {
 
 	zones *segment.Zones
 	runs  *encoding.Runs
+
+	uncounted atomic.Int64 // see UncountedBytes
 
 	invOnce sync.Once
 	inv     segment.InvertedIndex // inverted index; for a list column, keyed by the elements' dictionary ids

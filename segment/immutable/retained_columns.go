@@ -35,6 +35,9 @@ func (c *Column) heapBytes() (n int64) {
 	return n
 }
 
+// UncountedBytes implements segment.DecodedColumn.
+func (c *Column) UncountedBytes() int64 { return c.uncounted.Load() }
+
 // largeColumn refers to a column that exceeds maxSmallColumnBytes. It is safe for concurrent use.
 type largeColumn struct {
 	mu  sync.Mutex // held while the column is opened again
@@ -60,6 +63,7 @@ func (l *largeColumn) get(open func() (*Column, error)) (*Column, error) {
 type retainedColumns struct {
 	mu      sync.Mutex
 	counter *atomic.Int64 // includes bytes; nil if no columns are retained
+	limit   int64         // of counter
 	bytes   int64
 	columns map[*Column]struct{}
 }
@@ -67,25 +71,31 @@ type retainedColumns struct {
 func (r *retainedColumns) add(c *Column) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, known := r.columns[c]; known || r.counter == nil {
+	if _, known := r.columns[c]; known {
 		return
 	}
+	size := c.heapBytes()
+	if r.counter == nil || r.counter.Load()+size > r.limit {
+		c.uncounted.Store(size)
+		return
+	}
+	c.uncounted.Store(0)
 	if r.columns == nil {
 		r.columns = map[*Column]struct{}{}
 	}
-	size := c.heapBytes()
 	r.columns[c], r.bytes = struct{}{}, r.bytes+size
 	r.counter.Add(size)
 }
 
-// RetainColumns makes the segment keep the large columns that are used from now on, and add their memory to counter.
-// It first drops the columns that it has kept so far, and subtracts them from the previous counter. counter may be nil.
-func (s *Segment) RetainColumns(counter *atomic.Int64) {
+// RetainColumns makes the segment keep the large columns that are used from now on, and add their memory to counter,
+// as long as that stays within limit. It first drops the columns that it has kept so far, and subtracts them from the
+// previous counter. counter may be nil.
+func (s *Segment) RetainColumns(counter *atomic.Int64, limit int64) {
 	r := &s.retained
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.counter != nil {
 		r.counter.Add(-r.bytes)
 	}
-	r.counter, r.bytes, r.columns = counter, 0, nil
+	r.counter, r.limit, r.bytes, r.columns = counter, limit, 0, nil
 }

@@ -59,4 +59,9 @@ func TestDecodedDictionariesAreCountedOrDropped(t *testing.T) {
 	f("read again", decodedBytes)
 	h.Close()
 	f("closed", 0)
+	set.Limits.Bytes = 100_000
+	file.Retain()
+	h.SetFile(file)
+	defer h.Close()
+	f("without room", 0)
 }

@@ -68,11 +68,11 @@ func (f *storedForm) openBytes() int64 {
 func (h *Handle) setStored(form storedForm) {
 	h.set.open.account(h, &h.stored, &form)
 	if h.stored.file != nil {
-		h.stored.file.RetainColumns(nil)
+		h.stored.file.RetainColumns(nil, 0)
 		h.stored.file.Release()
 	}
 	if form.file != nil {
-		form.file.RetainColumns(&h.set.open.bytes)
+		form.file.RetainColumns(&h.set.open.bytes, h.set.Limits.Bytes)
 	}
 	if h.stored.remote != nil {
 		h.stored.remote.Uncache()

@@ -159,6 +159,13 @@ func (c *Column) openDict(ctx *fn.Context) error {
 // stored type; see CanLookup.
 type castDict struct{ segment.Dictionary }
 
+func (c *Column) uncountedBytes() int64 {
+	if decoded, ok := c.Source.(segment.DecodedColumn); ok {
+		return decoded.UncountedBytes()
+	}
+	return 0
+}
+
 // IsDict reports whether the column is read by ID, as dictionary and build-side columns are.
 func (c *Column) IsDict() bool { return c.Dict != nil || c.IsBuildSide() }
 

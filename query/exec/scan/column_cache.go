@@ -44,12 +44,12 @@ type seenOnce struct{}
 
 // reusable reports whether opened columns can be cached for later executions. They cannot if they
 // have NULL bitmaps, which live in this execution's buffers, or casts, which depend on its session.
-// No memory account is charged for the cache, so it does not keep large defaults either.
+// No memory account is charged for the cache, so it does not keep large defaults or large columns either.
 func reusable(cols []*Column) bool {
 	const maxConstantBytes = 256
 	constantBytes := 0
 	for _, c := range cols {
-		if c.Cast || c.Source != nil && c.HasNulls() {
+		if c.Cast || c.Source != nil && c.HasNulls() || c.uncountedBytes() > 0 {
 			return false
 		}
 		if c.Const != nil {

@@ -113,3 +113,15 @@ func (seg *Segment) Computed(i int) *Expr {
 
 // FilterExpr returns the leaf's filter as rewritten for this segment.
 func (seg *Segment) FilterExpr() plan.Expr { return seg.truncated(seg.Task.LeafFor(seg.Source).Filter) }
+
+// DecodedBytes returns the memory of the opened columns that the scan must be charged for; see segment.DecodedColumn. A small
+// amount is free, so that a query needs no higher memory_limit for the sorted column of very many segments.
+func (seg *Segment) DecodedBytes() (n int64) {
+	const freeBytes = 32 << 10
+	for _, c := range seg.Cols {
+		if c != nil {
+			n += c.uncountedBytes()
+		}
+	}
+	return max(n-freeBytes, 0)
+}

@@ -23,6 +23,8 @@ type pruner struct {
 	block *block
 	segs  []*pb.Segment
 	at    int
+	// stats holds the decoded statistics of segs, or is nil until a column needs them.
+	stats []*segment.Stats
 	// dropped is that of the listing.
 	dropped droppedColumns
 	// ranges is the method value currentRange, which is stored to allocate it only once.
@@ -42,7 +44,7 @@ func (p *pruner) matches(ctx *fn.Context, lst *listing, leaf *plan.Leaf, skip Bu
 			p.descend(ctx, root, leaf, f)
 		}
 	}
-	p.block, p.segs = nil, nil
+	p.block, p.segs, p.stats = nil, nil, nil
 	for _, seg := range treemap.All(lst.unsealed) {
 		if !skip.Has(schema.BucketOfPartition(seg.Partition)) {
 			f(seg, false)
@@ -52,7 +54,7 @@ func (p *pruner) matches(ctx *fn.Context, lst *listing, leaf *plan.Leaf, skip Bu
 
 func (p *pruner) descend(ctx *fn.Context, n *segmentNode, leaf *plan.Leaf, f func(seg *pb.Segment, sealed bool)) {
 	segs, children := treemap.Contents(n)
-	p.block, p.segs, p.at = blockOf(n, p.dropped), segs, -1
+	p.block, p.segs, p.stats, p.at = blockOf(n, p.dropped), segs, nil, -1
 	if !pruning.CanMatch(ctx, leaf, p.ranges) {
 		return
 	}
@@ -92,7 +94,10 @@ func (p *pruner) segmentColumn(id uint32) *segmentColumn {
 	}
 	each := c.bySegment.Load()
 	if each == nil {
-		each = decodeColumn(p.segs, id)
+		for _, seg := range p.segs[len(p.stats):] {
+			p.stats = append(p.stats, statsOf(seg))
+		}
+		each = decodeColumn(p.stats, id)
 		c.bySegment.Store(each)
 	}
 	return &(*each)[p.at]
@@ -111,11 +116,10 @@ type segmentColumn struct {
 var absentColumn segmentColumn
 
 // decodeColumn returns the statistics of a column in each of segs.
-func decodeColumn(segs []*pb.Segment, id uint32) *[]segmentColumn {
+func decodeColumn(segs []*segment.Stats, id uint32) *[]segmentColumn {
 	out := make([]segmentColumn, len(segs))
 	var bounds *column.Vector
-	for i, seg := range segs {
-		stats := statsOf(seg)
+	for i, stats := range segs {
 		c := stats.Column(id)
 		if c == nil {
 			continue

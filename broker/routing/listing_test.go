@@ -166,6 +166,24 @@ func TestListingsOmitDroppedColumns(t *testing.T) {
 	f("another column", 14, true, 5, 1, 3, 4)
 }
 
+// Nothing can cancel the decoding of statistics, so a filter on all columns of a wide table must not repeat it for each.
+func TestWideFilterDecodesStatisticsOnce(t *testing.T) {
+	const columns = 300
+	meta, leaf, all := &segment.Metadata{NumDocs: 10}, leafOf(nil), &plan.And{}
+	leaf.Cols, leaf.Filter = nil, all
+	for i := range columns {
+		meta.Columns = append(meta.Columns, segment.ColumnMeta{ID: uint32(i + 1), Type: schema.Int64, Nulls: 1})
+		leaf.Cols = append(leaf.Cols, plan.LeafCol{ID: uint32(i + 1), Type: schema.Int64})
+		all.Args = append(all.Args, &plan.IsNull{Arg: &plan.ColRef{Index: i, Typ: schema.Int64}})
+	}
+	seg := ranged("s", 0, 0)
+	seg.ColumnStats = segment.EncodeStats(meta, nil)
+	st, before := stateOf([]string{"a"}, seg), testutil.AllocatedBytes()
+	if rows, bytes := new(Router).Rows(nil, st, leaf), testutil.AllocatedBytes()-before; rows != 10 || bytes > columns*20_000 {
+		t.Errorf("found %d rows, and allocated %d bytes", rows, bytes)
+	}
+}
+
 // The work of a selective query after a change grows only with the depth of the trees.
 func TestCostFollowsTheChange(t *testing.T) {
 	cost := func(n int) (ranges int, allocs float64) {

@@ -99,6 +99,15 @@ func DenseBits(buf *pool.Buffers, b *roaring.Bitmap, docs uint32) column.Bitmap 
 	if b.IsEmpty() {
 		return buf.Bitmap(int(docs))
 	}
+	// WriteDenseTo needs 8 KiB however few documents there are, and a scan keeps a bitmap for every column and segment.
+	const fewDocs = 1 << 13
+	if docs <= fewDocs {
+		out := buf.Bitmap(int(docs))
+		for it := b.Iterator(); it.HasNext() && it.PeekNext() < docs; {
+			out.Set(int(it.Next()))
+		}
+		return out
+	}
 	need := (int(b.Maximum())>>16 + 1) << 10
 	out := buf.Bitmap(max(size, need) * 64)
 	b.WriteDenseTo(out)

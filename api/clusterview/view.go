@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/security/access"
 )
@@ -231,6 +232,7 @@ type receiver struct {
 
 // receive applies one event.
 func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
+	defer resource.Expedite()()
 	if !ev.Snapshot {
 		if err := v.checkCluster(ev.ClusterId); err != nil && ev.ClusterId != "" {
 			return err

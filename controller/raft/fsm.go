@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // fsm is the Raft state machine. It also buffers recent changes for watchers. Raft calls Apply,
@@ -65,6 +66,7 @@ func (f *fsm) state() *state.State {
 
 // Apply implements raft.FSM. A malformed command is rejected but still advances the index.
 func (f *fsm) Apply(l *raft.Log) any {
+	defer resource.Expedite()()
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(l.Data, cmd); err != nil {
 		cmd = &pb.Command{}

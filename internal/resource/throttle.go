@@ -17,6 +17,8 @@ const (
 	// overloadPerCore is the number of busy goroutines per core above which the process is overloaded.
 	// It is high enough that the cores do not run out of work while the heads of the queues sleep.
 	overloadPerCore = 16
+	// expeditedPerCore replaces overloadPerCore once expedited work has run for expediteAfter; see Expedite.
+	expeditedPerCore, expediteAfter = 2, 20 * time.Millisecond
 	// The head of a queue continues despite the overload after maxPause, plus pausePerWaiter for each
 	// goroutine in its queue. No user starves, and a user with a long queue adds little to the overload.
 	pausePerWaiter = time.Millisecond
@@ -54,13 +56,41 @@ func (t *Throttle) Yield(ctx context.Context) {
 	}
 }
 
-func overloaded(busy int) bool { return busy > overloadPerCore && busy > overloadPerCore*Cores() }
+func overloaded(busy int) bool {
+	perCore := busyLimitPerCore()
+	return busy > perCore && busy > perCore*Cores()
+}
+
+func busyLimitPerCore() int {
+	if expedited.Load() > 0 {
+		return expeditedPerCore
+	}
+	return overloadPerCore
+}
+
+// expedited counts the calls of Expedite whose work has exceeded expediteAfter.
+var expedited atomic.Int32
+
+// Expedite marks work that all users wait for, such as applying a change of the cluster state, until done is called. In an
+// overloaded process, that work would get a sixteenth of a core, so a second of it could outlast a broker's lease. If it takes
+// long, users' work is therefore throttled harder. That still keeps all cores busy, so the work may block.
+func Expedite() (done func()) {
+	if !pacing.allowed.Load() {
+		return func() {}
+	}
+	timer := time.AfterFunc(expediteAfter, func() { expedited.Add(1) })
+	return func() {
+		if !timer.Stop() {
+			expedited.Add(-1)
+		}
+	}
+}
 
 func (t *Throttle) wait(ctx context.Context) {
 	if t == nil || int64(uptime()) < t.runsUntil.Load() {
 		return
 	}
-	throttled.wait(ctx.Done(), t.User, overloadPerCore*Cores(), func() int {
+	throttled.wait(ctx.Done(), t.User, func() int { return busyLimitPerCore() * Cores() }, func() int {
 		busy := sampleBusyGoroutines()
 		pacing.busy.Store(int64(busy))
 		return busy
@@ -83,9 +113,9 @@ type userQueue struct {
 	waiting int
 }
 
-// wait queues the caller until busy returns at most limit. The limit is twice as high for a user who has
+// wait queues the caller until busy returns at most what limit does. The limit is twice as high for a user who has
 // at most half of all waiting goroutines, so that the user who causes an overload bears it.
-func (qs *userQueues) wait(done <-chan struct{}, user string, limit int, busy func() int) {
+func (qs *userQueues) wait(done <-chan struct{}, user string, limit, busy func() int) {
 	q := qs.count(user, 1)
 	defer qs.count(user, -1)
 	select {
@@ -98,7 +128,7 @@ func (qs *userQueues) wait(done <-chan struct{}, user string, limit int, busy fu
 		qs.mu.Lock()
 		own, all := q.waiting, qs.waiting
 		qs.mu.Unlock()
-		if n := busy(); n <= limit || n <= 2*limit && 2*own <= all || time.Since(start) >= maxPause+time.Duration(own)*pausePerWaiter {
+		if n, most := busy(), limit(); n <= most || n <= 2*most && 2*own <= all || time.Since(start) >= maxPause+time.Duration(own)*pausePerWaiter {
 			return
 		}
 		select {

@@ -21,7 +21,7 @@ func TestOverloadDelaysTheUserWhoCausesIt(t *testing.T) {
 		}
 		start := func(user string, done <-chan struct{}) {
 			go func() {
-				qs.wait(done, user, limit, load)
+				qs.wait(done, user, func() int { return limit }, load)
 				passed.Add(1)
 			}()
 		}
@@ -47,5 +47,28 @@ func TestOverloadDelaysTheUserWhoCausesIt(t *testing.T) {
 		if len(qs.byUser) != 0 {
 			t.Errorf("%d queues are left", len(qs.byUser))
 		}
+	})
+}
+
+func TestLongExpeditedWorkLowersTheOverloadLimit(t *testing.T) {
+	defer pacing.allowed.Store(pacing.allowed.Swap(true))
+	synctest.Test(t, func(t *testing.T) {
+		expect := func(when string, want bool) {
+			t.Helper()
+			if synctest.Wait(); overloaded(overloadPerCore*Cores()) != want {
+				t.Errorf("%s: overloaded is %v", when, !want)
+			}
+		}
+		Expedite()()
+		time.Sleep(expediteAfter)
+		expect("after short work", false)
+		first, second := Expedite(), Expedite()
+		expect("at first", false)
+		time.Sleep(expediteAfter)
+		expect("during long work", true)
+		first()
+		expect("while other work continues", true)
+		second()
+		expect("afterwards", false)
 	})
 }

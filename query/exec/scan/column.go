@@ -3,8 +3,10 @@ package scan
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -45,8 +47,9 @@ type Column struct {
 	Path      *subcolumn.Input
 	assembled segment.JSONReader
 
-	once  sync.Once
-	nulls column.Bitmap // one bit per document, set for NULL; built by NullBits, nil without NULLs
+	nullsMu    sync.Mutex // held while nulls is built
+	nullsBuilt atomic.Bool
+	nulls      column.Bitmap // one bit per document, set for NULL; built by NullBits, nil without NULLs
 }
 
 // The pseudo columns that a leaf can read.
@@ -187,14 +190,24 @@ func (c *Column) HasNulls() bool {
 }
 
 // NullBits returns a dense bitmap of the segment's NULL documents, or nil if there are none. The
-// bitmap is built on first use.
+// bitmap is built on first use, which aborts the query if the heap is full.
 func (c *Column) NullBits(buf *pool.Buffers, docs uint32) column.Bitmap {
-	c.once.Do(func() {
-		if c.Source != nil && c.HasNulls() {
-			c.nulls = DenseBits(buf, c.Source.Nulls(), docs)
-		}
-	})
+	if !c.nullsBuilt.Load() {
+		c.buildNullBits(buf, docs)
+	}
 	return c.nulls
+}
+
+// buildNullBits does not use a sync.Once, because other workers would take the bitmap of an aborted call for one without NULLs.
+func (c *Column) buildNullBits(buf *pool.Buffers, docs uint32) {
+	c.nullsMu.Lock()
+	defer c.nullsMu.Unlock()
+	if !c.nullsBuilt.Load() && c.Source != nil && c.HasNulls() {
+		// One chunk of a wide table can need more than a thousand of these, with no check for cancellation in between.
+		resource.CheckUncharged(uint64(docs / 8))
+		c.nulls = DenseBits(buf, c.Source.Nulls(), docs)
+	}
+	c.nullsBuilt.Store(true)
 }
 
 // openRangeIndex opens the range index of a column, if it has one.

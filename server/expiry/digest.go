@@ -186,6 +186,7 @@ type digester struct {
 	segs              []*seqIndex
 	def               *schema.Table // the table definition as of the commit being digested
 	retained, removed []row
+	columns           heldColumns
 }
 
 // count returns the number of retained rows with sequence numbers in [from, to).
@@ -291,6 +292,7 @@ func (d *digester) readFields(memory *resource.Account, fields []schema.Field, r
 }
 
 func (d *digester) appendFields(out *column.Batch, memory *resource.Account, fields []schema.Field, rows []row) error {
+	d.columns.beginBatch()
 	rows, order := inStorageOrder(rows)
 	for i := range fields {
 		v, err := d.readColumn(memory, &fields[i], rows)
@@ -344,7 +346,7 @@ var errColumnType = errors.New("the stored type does not match the schema")
 // extend appends to v the values of column f for the given rows, which must all be in one segment.
 func (d *digester) extend(v *column.Vector, f *schema.Field, rows []row) error {
 	seg := d.segs[rows[0].of].seg
-	col, err := seg.Column(f.ID)
+	col, err := d.columns.open(d.segs[rows[0].of], f.ID)
 	if err != nil {
 		return fmt.Errorf("segment %s, column %s: %w", seg.Metadata().Name, f.Name, err)
 	}

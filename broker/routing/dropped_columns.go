@@ -11,7 +11,7 @@ import (
 // The zero value is empty.
 type droppedColumns struct {
 	next    uint32   // the first ID that no column has had
-	current []uint32 // sorted
+	current []uint32 // sorted; all are below next
 }
 
 // droppedColumnsOf returns the dropped columns of def, which may be nil.
@@ -21,7 +21,9 @@ func droppedColumnsOf(def *schema.Table) (d droppedColumns) {
 	}
 	d.next = def.Schema.NextColumnID
 	for i := range def.Schema.Fields {
-		d.current = append(d.current, def.Schema.Fields[i].ID)
+		if id := def.Schema.Fields[i].ID; id < d.next { // schema.OpColumnID is not
+			d.current = append(d.current, id)
+		}
 	}
 	slices.Sort(d.current)
 	return d

@@ -164,6 +164,7 @@ func TestListingsOmitDroppedColumns(t *testing.T) {
 	f("older state", 11, true, 4, 1, 2, 3)
 	f("added", 13, false, 5, 1, 2, 4)
 	f("another column", 14, true, 5, 1, 3, 4)
+	f("temporal", 15, false, 4, 1, 2, schema.OpColumnID)
 }
 
 // Nothing can cancel the decoding of statistics, so a filter on all columns of a wide table must not repeat it for each.

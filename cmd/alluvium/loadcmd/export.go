@@ -59,8 +59,11 @@ func exportSegment(ctx context.Context, w io.Writer, f exportFormat, seg segment
 	if err != nil {
 		return err
 	}
-	cols := make([]*column.Vector, len(s.Fields))
+	stored, cols := make([]segment.Column, len(s.Fields)), make([]*column.Vector, len(s.Fields))
 	for i := range cols {
+		if stored[i], err = seg.Column(s.Fields[i].ID); err != nil {
+			return fmt.Errorf("column %q: %w", s.Fields[i].Name, err)
+		}
 		cols[i] = new(column.Vector)
 	}
 	for from := uint32(0); from < seg.NumDocs(); from += blockRows {
@@ -68,7 +71,7 @@ func exportSegment(ctx context.Context, w io.Writer, f exportFormat, seg segment
 			return err
 		}
 		n := int(min(blockRows, seg.NumDocs()-from))
-		if err := read(seg, s, from, n, cols); err != nil {
+		if err := read(stored, s, from, n, cols); err != nil {
 			return err
 		}
 		if err := out.block(cols, n); err != nil {
@@ -90,10 +93,10 @@ func newWriter(w io.Writer, f exportFormat, s *schema.Schema) (writer, error) {
 	return nil, fmt.Errorf("%w: unknown format %d", errExportFormat, f)
 }
 
-// read fills cols with n rows.
-func read(seg segment.Segment, s *schema.Schema, from uint32, n int, cols []*column.Vector) error {
+// read fills cols with n rows. stored has the segment's column for each field of s, or nil.
+func read(stored []segment.Column, s *schema.Schema, from uint32, n int, cols []*column.Vector) error {
 	for i := range s.Fields {
-		v, err := readColumn(seg, &s.Fields[i], from, n, cols[i])
+		v, err := readColumn(stored[i], &s.Fields[i], from, n, cols[i])
 		if err != nil {
 			return fmt.Errorf("column %q: %w", s.Fields[i].Name, err)
 		}
@@ -103,11 +106,7 @@ func read(seg segment.Segment, s *schema.Schema, from uint32, n int, cols []*col
 }
 
 // readColumn returns n values of a column as a flat vector of f's type. It may reuse buf.
-func readColumn(seg segment.Segment, f *schema.Field, from uint32, n int, buf *column.Vector) (*column.Vector, error) {
-	c, err := seg.Column(f.ID)
-	if err != nil {
-		return nil, err
-	}
+func readColumn(c segment.Column, f *schema.Field, from uint32, n int, buf *column.Vector) (*column.Vector, error) {
 	if c == nil { // the column was added after the segment was written
 		v, err := segment.MissingValue(f.Missing, f.Type)
 		if err != nil {

@@ -246,3 +246,22 @@ func TestExportWriteErrors(t *testing.T) {
 type failing struct{ err error }
 
 func (f failing) Write([]byte) (int, error) { return 0, f.err }
+
+type countingSegment struct {
+	segment.Segment
+	opens int
+}
+
+func (s *countingSegment) Column(id uint32) (segment.Column, error) {
+	s.opens++
+	return s.Segment.Column(id)
+}
+
+// A segment does not keep a large column that nobody uses, so opening it for each block would decode its dictionary again.
+func TestExportOpensColumnsOnce(t *testing.T) {
+	tab, batch := table(blockRows+1, func(t schema.Type) bool { return t == schema.Int64 })
+	seg := &countingSegment{Segment: segmentOf(t, tab, batch)}
+	if err := exportSegment(ctx, io.Discard, exportCSV, seg, tab.Schema); err != nil || seg.opens != len(tab.Schema.Fields) {
+		t.Errorf("%d columns were opened %d times (error: %v)", len(tab.Schema.Fields), seg.opens, err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // Most open columns only point into the file, and HeapBytes covers them. A large column also has parts on the heap,
@@ -42,6 +43,16 @@ func (c *Column) UncountedBytes() int64 { return c.uncounted.Load() }
 type largeColumn struct {
 	mu  sync.Mutex // held while the column is opened again
 	col weak.Pointer[Column]
+	// dict identifies the column's dictionary however often it is opened, so that cached results stay valid.
+	dict *segment.Identity
+}
+
+func newLargeColumn(c *Column) *largeColumn {
+	l := &largeColumn{col: weak.Make(c)}
+	if c.dict != nil {
+		l.dict = c.dict.Identity()
+	}
+	return l
 }
 
 // get returns the column, and calls open if it has been collected.
@@ -54,6 +65,9 @@ func (l *largeColumn) get(open func() (*Column, error)) (*Column, error) {
 	c, err := open()
 	if err != nil {
 		return nil, err
+	}
+	if c.dict != nil {
+		c.dict.SetIdentity(l.dict)
 	}
 	l.col = weak.Make(c)
 	return c, nil

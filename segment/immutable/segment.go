@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"weak"
 
 	"github.com/alluviumdb/alluvium/internal/crc32c"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -232,7 +231,7 @@ func (s *Segment) column(i int) (*Column, error) {
 	var c *Column // keeps a large column alive from its first opening
 	l.once.Do(func() {
 		if c, l.err = s.openListed(i); l.err == nil && c.heapBytes() > maxSmallColumnBytes {
-			l.large = &largeColumn{col: weak.Make(c)}
+			l.large = newLargeColumn(c)
 		} else {
 			l.col = c
 		}

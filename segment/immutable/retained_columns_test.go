@@ -1,0 +1,67 @@
+package immutable
+
+import (
+	"runtime"
+	"testing"
+	"weak"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment/build"
+)
+
+// singleColumnFile returns a segment whose column 1 holds v.
+func singleColumnFile(t *testing.T, v *column.Vector, indexing schema.IndexingConfig) *Segment {
+	t.Helper()
+	fs, fields := vfs.NewMem(), []schema.Field{{ID: 1, Name: "x", Type: v.Type}}
+	table := &schema.Table{Schema: &schema.Schema{Name: "t", Fields: fields}, Config: &schema.TableConfig{Indexing: indexing}}
+	if _, err := build.FromBatches(ctx, fs, "seg", []*column.Batch{{N: v.N, Cols: []*column.Vector{v}}}, build.Config{Table: table}); err != nil {
+		t.Fatal(err)
+	}
+	s, err := Open(fs, "seg", Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Release)
+	return s
+}
+
+// sortedFile returns a segment whose column has a skip index of between 1 and 2 kB.
+func sortedFile(t *testing.T) *Segment {
+	t.Helper()
+	v := column.New(schema.Int64, 0)
+	for i := range 6000 {
+		v.Append(column.IntValue(schema.Int64, int64(i/100)))
+	}
+	return singleColumnFile(t, v, schema.IndexingConfig{SortedColumn: "x"})
+}
+
+func firstColumn(t *testing.T, s *Segment) *Column {
+	t.Helper()
+	c, err := s.column(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// keepsColumn reports whether the first column of s outlasts its use.
+func keepsColumn(t *testing.T, s *Segment) bool {
+	t.Helper()
+	c := weak.Make(firstColumn(t, s))
+	runtime.GC()
+	return c.Value() != nil
+}
+
+// The caches of dictionary matches and of global dictionaries have the identity as their key.
+func TestReopenedDictionaryKeepsItsIdentity(t *testing.T) {
+	s := sortedFile(t)
+	first := firstColumn(t, s).Dictionary().Identity()
+	if keepsColumn(t, s) {
+		t.Fatal("the column is not large")
+	}
+	if firstColumn(t, s).Dictionary().Identity() != first {
+		t.Error("the identity has changed")
+	}
+}

@@ -9,14 +9,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/format"
 )
 
 // Most open columns only point into the file, and HeapBytes covers them. A large column also has parts on the heap,
 // such as a dictionary of decimals. A segment keeps those columns only while somebody counts their memory. Otherwise
 // they last while they are in use, so a merge or a scan of many segments does not accumulate them.
 
-// maxSmallColumnBytes is the largest Column.heapBytes that is not counted.
-const maxSmallColumnBytes = entryBytes
+// isLarge reports whether the heap memory of c must be counted. It need not be if it is about that of the column's part of
+// the footer, like the NULL bitmap of most columns. Opening such a column again would read far more than dropping it frees.
+func (c *Column) isLarge() bool {
+	var stored uint64
+	for e := c.entry; e != nil; e = e.Child {
+		for i := range e.Buffers {
+			stored += e.Buffers[i].Length
+		}
+	}
+	return c.heapBytes() > entryBytes+2*int64(format.DirectoryBytes(stored))
+}
 
 // heapBytes estimates the parts of c that were decoded onto the heap when it was opened.
 func (c *Column) heapBytes() (n int64) {
@@ -39,7 +49,7 @@ func (c *Column) heapBytes() (n int64) {
 // UncountedBytes implements segment.DecodedColumn.
 func (c *Column) UncountedBytes() int64 { return c.uncounted.Load() }
 
-// largeColumn refers to a column that exceeds maxSmallColumnBytes. It is safe for concurrent use.
+// largeColumn refers to a large column; see Column.isLarge. It is safe for concurrent use.
 type largeColumn struct {
 	mu  sync.Mutex // held while the column is opened again
 	col weak.Pointer[Column]

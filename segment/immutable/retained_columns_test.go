@@ -1,6 +1,7 @@
 package immutable
 
 import (
+	"math/rand/v2"
 	"runtime"
 	"testing"
 	"weak"
@@ -63,5 +64,18 @@ func TestReopenedDictionaryKeepsItsIdentity(t *testing.T) {
 	}
 	if firstColumn(t, s).Dictionary().Identity() != first {
 		t.Error("the identity has changed")
+	}
+}
+
+// Readers of JSON open their sub-columns for each batch, and most sub-columns have NULLs.
+func TestNullsDoNotMakeAnOrdinaryColumnLarge(t *testing.T) {
+	const rows = 20 << 16
+	v, rng := &column.Vector{Type: schema.Int32, N: rows, Nulls: column.NewBitmap(rows)}, rand.New(rand.NewPCG(1, 1))
+	for range rows {
+		v.Int32s = append(v.Int32s, rng.Int32())
+	}
+	v.Nulls.Set(7)
+	if !keepsColumn(t, singleColumnFile(t, v, schema.IndexingConfig{})) {
+		t.Error("the column's checksums are verified again after each collection")
 	}
 }

@@ -57,7 +57,7 @@ type lazyColumn struct {
 	once   sync.Once
 	col    *Column
 	err    error
-	large  *largeColumn // set instead of col if the column exceeds maxSmallColumnBytes
+	large  *largeColumn // set instead of col if the column is large
 	opened atomic.Bool  // true once col, large and err are set
 
 	// pruning holds the column's segment pruning indexes, such as a bloom filter. They are separate
@@ -230,7 +230,7 @@ func (s *Segment) column(i int) (*Column, error) {
 	l := &s.columns[i]
 	var c *Column // keeps a large column alive from its first opening
 	l.once.Do(func() {
-		if c, l.err = s.openListed(i); l.err == nil && c.heapBytes() > maxSmallColumnBytes {
+		if c, l.err = s.openListed(i); l.err == nil && c.isLarge() {
 			l.large = newLargeColumn(c)
 		} else {
 			l.col = c

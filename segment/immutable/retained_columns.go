@@ -88,6 +88,7 @@ type retainedColumns struct {
 	mu      sync.Mutex
 	counter *atomic.Int64 // includes bytes; nil if no columns are retained
 	limit   int64         // of counter
+	quota   int64         // the bytes that may be retained even beyond limit
 	bytes   int64
 	columns map[*Column]struct{}
 }
@@ -99,7 +100,7 @@ func (r *retainedColumns) add(c *Column) {
 		return
 	}
 	size := c.heapBytes()
-	if r.counter == nil || r.counter.Load()+size > r.limit {
+	if r.counter == nil || r.counter.Load()+size > r.limit && r.bytes+size > r.quota {
 		c.uncounted.Store(size)
 		return
 	}
@@ -112,8 +113,9 @@ func (r *retainedColumns) add(c *Column) {
 }
 
 // RetainColumns makes the segment keep the large columns that are used from now on, and add their memory to counter,
-// as long as that stays within limit. It first drops the columns that it has kept so far, and subtracts them from the
-// previous counter. counter may be nil.
+// as long as that stays within limit. Up to its own HeapBytes, it keeps and adds them regardless of limit, because an open
+// segment is of little use without its sorted column. It first drops the columns that it has kept so far, and subtracts them
+// from the previous counter. counter may be nil.
 func (s *Segment) RetainColumns(counter *atomic.Int64, limit int64) {
 	r := &s.retained
 	r.mu.Lock()
@@ -122,4 +124,7 @@ func (s *Segment) RetainColumns(counter *atomic.Int64, limit int64) {
 		r.counter.Add(-r.bytes)
 	}
 	r.counter, r.limit, r.bytes, r.columns = counter, limit, 0, nil
+	if counter != nil {
+		r.quota = HeapBytes(heapEntries(s.footer), s.SizeBytes())
+	}
 }

@@ -3,6 +3,7 @@ package immutable
 import (
 	"math/rand/v2"
 	"runtime"
+	"sync/atomic"
 	"testing"
 	"weak"
 
@@ -77,5 +78,15 @@ func TestNullsDoNotMakeAnOrdinaryColumnLarge(t *testing.T) {
 	v.Nulls.Set(7)
 	if !keepsColumn(t, singleColumnFile(t, v, schema.IndexingConfig{})) {
 		t.Error("the column's checksums are verified again after each collection")
+	}
+}
+
+// On a server with very many segments, the footers alone reach the limit.
+func TestSortedColumnIsRetainedWithoutRoom(t *testing.T) {
+	s := sortedFile(t)
+	var counter atomic.Int64
+	s.RetainColumns(&counter, 0)
+	if !keepsColumn(t, s) || counter.Load() == 0 || firstColumn(t, s).UncountedBytes() != 0 {
+		t.Errorf("the column is not both kept and counted; the counter is %d", counter.Load())
 	}
 }

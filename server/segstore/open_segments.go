@@ -40,7 +40,8 @@ const (
 	trimAbove, trimTo = 0.9, 0.8
 	// Above mapBelow, a query reads further files without mapping them.
 	mapBelow = 1.15
-	// Above forceAbove, busy segments are closed too. Only new files raise the pressure that far.
+	// Above forceAbove, busy segments are closed too. Only new files and the first large columns of a file raise
+	// the pressure that far.
 	forceAbove = 1.2
 )
 

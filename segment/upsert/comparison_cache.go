@@ -191,7 +191,7 @@ func (x *Index) read(b *batch, open []valueRead) (n int, err error) {
 		return 0, fmt.Errorf("could not read the upsert comparison value of row %d: the row is no longer in any segment", open[0].row)
 	}
 	defer seg.Release()
-	r, err := newReader(seg, &x.rule)
+	r, err := newReader(seg, &Rule{Compare: x.rule.Compare}) // opening a key column can decode its whole dictionary
 	if err != nil {
 		return 0, err
 	}

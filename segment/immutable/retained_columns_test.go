@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/startree/treetest"
 )
 
 // singleColumnFile returns a segment whose column 1 holds v.
@@ -18,7 +19,7 @@ func singleColumnFile(t *testing.T, v *column.Vector, indexing schema.IndexingCo
 	t.Helper()
 	fs, fields := vfs.NewMem(), []schema.Field{{ID: 1, Name: "x", Type: v.Type}}
 	table := &schema.Table{Schema: &schema.Schema{Name: "t", Fields: fields}, Config: &schema.TableConfig{Indexing: indexing}}
-	if _, err := build.FromBatches(ctx, fs, "seg", []*column.Batch{{N: v.N, Cols: []*column.Vector{v}}}, build.Config{Table: table}); err != nil {
+	if _, err := build.FromBatches(ctx, fs, "seg", []*column.Batch{{N: v.N, Cols: []*column.Vector{v}}}, build.Config{Table: table, StarTrees: treetest.Compiler{}}); err != nil {
 		t.Fatal(err)
 	}
 	s, err := Open(fs, "seg", Options{})
@@ -88,5 +89,29 @@ func TestSortedColumnIsRetainedWithoutRoom(t *testing.T) {
 	s.RetainColumns(&counter, 0)
 	if !keepsColumn(t, s) || counter.Load() == 0 || firstColumn(t, s).UncountedBytes() != 0 {
 		t.Errorf("the column is not both kept and counted; the counter is %d", counter.Load())
+	}
+}
+
+// A star-tree shares the dictionaries of its dimensions, so it must not keep those that nobody counts.
+func TestStarTreeIsKeptOnlyWithItsDictionaries(t *testing.T) {
+	const rows = 5000
+	v := &column.Vector{Type: schema.Type{ID: schema.TypeNumeric}, N: rows}
+	for row := range int64(rows) {
+		v.Decimals = append(v.Decimals, column.DecimalFromInt64(row*7919%rows, 0))
+	}
+	tree := schema.StarTreeConfig{Dimensions: []string{"x"}, Metrics: []schema.StarTreeMetric{{Function: "COUNT", Column: "*"}}}
+	s := singleColumnFile(t, v, schema.IndexingConfig{StarTrees: []schema.StarTreeConfig{tree}})
+	var counter atomic.Int64
+	for _, limit := range []int64{0, 1 << 20} {
+		s.RetainColumns(&counter, limit)
+		recs, err := s.StarTrees()[0].Records()
+		if err != nil {
+			t.Fatal(err)
+		}
+		opened := weak.Make(recs.(*treeRecords))
+		runtime.GC()
+		if kept := opened.Value() != nil; kept != (limit > 0) || kept != (counter.Load() > 0) {
+			t.Errorf("with a limit of %d bytes, the tree is kept: %v, and %d bytes are counted", limit, kept, counter.Load())
+		}
 	}
 }

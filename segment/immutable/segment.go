@@ -4,7 +4,8 @@
 // Opening a file reads only the footer. The first use of a column verifies its checksums and every
 // offset, width, id and bitmap, so that later reads need no validation.
 //
-// Lock order: View.mu, then the mutex of the block cache. The largeColumn.mu of a derived column precedes that of its base.
+// Lock order: View.mu, then the mutex of the block cache. starTree.mu precedes largeColumn.mu, and the largeColumn.mu of a
+// derived column precedes that of its base.
 package immutable
 
 import (

@@ -2,7 +2,9 @@ package immutable
 
 import (
 	"fmt"
+	"slices"
 	"sync"
+	"weak"
 
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
@@ -15,8 +17,10 @@ type starTree struct {
 	seg   *Segment
 	entry *format.StarTree
 
-	once sync.Once
-	recs *treeRecords
+	mu     sync.Mutex // guards the fields below, and is held while the tree is opened
+	opened weak.Pointer[treeRecords]
+	// kept keeps opened alive, unless it shares the dictionary of a large column that the segment has no room for.
+	kept *treeRecords
 	err  error
 }
 
@@ -39,15 +43,24 @@ func (t *starTree) Records() (segment.StarTreeRecords, error) {
 	if t.seg.refs.Load() <= 0 {
 		return nil, segment.ErrClosed
 	}
-	t.once.Do(func() {
-		if t.recs, t.err = t.open(t.column); t.err != nil {
-			t.err = fmt.Errorf("star-tree: %w", t.err)
-		}
-	})
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	if t.err != nil {
 		return nil, t.err
 	}
-	return t.recs, nil
+	if recs := t.opened.Value(); recs != nil {
+		return recs, nil
+	}
+	recs, err := t.open(t.column)
+	if err != nil {
+		t.err = fmt.Errorf("star-tree: %w", err)
+		return nil, t.err
+	}
+	t.opened = weak.Make(recs)
+	if !slices.ContainsFunc(recs.bases, func(c *Column) bool { return c.UncountedBytes() > 0 }) {
+		t.kept = recs
+	}
+	return recs, nil
 }
 
 // treeRecords is an open star-tree.
@@ -57,6 +70,7 @@ type treeRecords struct {
 	nodes  *startree.Nodes
 	dims   map[uint32]*Column // dimension columns by column id; an entry is nil if all rows are NULL
 	states [][]*Column
+	bases  []*Column // the segment's columns whose dictionaries dims share
 }
 
 var _ segment.StarTreeRecords = (*treeRecords)(nil)
@@ -78,6 +92,7 @@ func (t *starTree) open(column func(id uint32) (*Column, error)) (*treeRecords, 
 		e := &t.entry.Dimensions[i]
 		c, err := column(e.Meta.ID)
 		if err == nil {
+			r.bases = append(r.bases, c)
 			c, err = t.openDimension(e, c)
 		}
 		if err != nil {

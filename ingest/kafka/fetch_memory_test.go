@@ -91,9 +91,13 @@ func TestReadersOfABacklogDivideTheBudget(t *testing.T) {
 		fx := newFixture(t, 1, nil)
 		fx.src.budget = newFetchBudget(budget)
 		fx.produceBatches(codec, batches, perBatch, kgo.Record{Value: bytes.Repeat([]byte("x"), 80)})
+		// A client is busy relative to the open ones. The compressed topic is too small for that if the first client gets
+		// its response while it is alone, so all readers count from the start.
+		fx.src.budget.clients.Add(readers)
 		var all []ingest.Reader
 		for range readers {
 			all = append(all, fx.reader(0))
+			fx.src.budget.clients.Add(-1)
 		}
 		testutil.Eventually(t, func() error {
 			if busy := fx.src.budget.busy.Load(); busy < readers {

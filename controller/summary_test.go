@@ -83,13 +83,17 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 		t.Errorf("status: %+v", st)
 	}
 	heartbeat.Health = map[string]string{"disk": "it is full", "table events": "told by the table", "memory": "ok"}
-	if _, err := n.Heartbeat(t.Context(), heartbeat); err != nil {
-		t.Fatal(err)
-	}
-	n.get(t, "/v1/status", &st)
-	if st.ProblemCount != 1 || st.Problems[0].Subject != "Server_1" || st.Problems[0].Text != "disk: it is full" {
-		t.Errorf("problems: %+v", st.Problems)
-	}
+	// The controller's own heartbeat is a problem too while it is still the one from before the cluster was initialized.
+	testutil.Eventually(t, func() error {
+		if _, err := n.Heartbeat(t.Context(), heartbeat); err != nil {
+			return err
+		}
+		n.get(t, "/v1/status", &st)
+		if st.ProblemCount != 1 || st.Problems[0].Subject != "Server_1" || st.Problems[0].Text != "disk: it is full" {
+			return fmt.Errorf("problems: %+v", st.Problems)
+		}
+		return nil
+	})
 
 	var events clusterapi.EventList
 	n.get(t, "/v1/events?limit=50", &events)

@@ -16,7 +16,7 @@ func SharedTableAt(t *pb.Table, version uint32) (*schema.Table, error) {
 	return sharedTable(t, definitionKey{version, false})
 }
 
-// SharedTableAsOf is to DecodeTableAsOf what SharedTableAt is to DecodeTableAt.
+// SharedTableAsOf is like SharedTableAt, but the columns have the names that they had in that schema version.
 func SharedTableAsOf(t *pb.Table, version uint32) (*schema.Table, error) {
 	return sharedTable(t, definitionKey{version, true})
 }

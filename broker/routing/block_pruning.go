@@ -25,7 +25,7 @@ type pruner struct {
 	at    int
 	// stats holds the decoded statistics of segs, or is nil until a column needs them.
 	stats []*segment.Stats
-	// dropped is that of the listing.
+	// dropped is the set of dropped columns, whose statistics the listing omits.
 	dropped droppedColumns
 	// ranges is the method value currentRange, which is stored to allocate it only once.
 	ranges pruning.RangeFunc

@@ -21,7 +21,7 @@ func droppedColumnsOf(def *schema.Table) (d droppedColumns) {
 	}
 	d.next = def.Schema.NextColumnID
 	for i := range def.Schema.Fields {
-		if id := def.Schema.Fields[i].ID; id < d.next { // schema.OpColumnID is not
+		if id := def.Schema.Fields[i].ID; id < d.next { // skips schema.OpColumnID, which is outside the assigned range
 			d.current = append(d.current, id)
 		}
 	}

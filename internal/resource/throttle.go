@@ -68,7 +68,7 @@ func busyLimitPerCore() int {
 	return overloadPerCore
 }
 
-// expedited counts the calls of Expedite whose work has exceeded expediteAfter.
+// expedited is the number of operations in progress that have called Expedite and have run for longer than expediteAfter.
 var expedited atomic.Int32
 
 // Expedite marks work that all users wait for, such as applying a change of the cluster state, until done is called. In an
@@ -113,7 +113,7 @@ type userQueue struct {
 	waiting int
 }
 
-// wait queues the caller until busy returns at most what limit does. The limit is twice as high for a user who has
+// wait queues the caller until busy() is at most limit(). The limit is twice as high for a user who has
 // at most half of all waiting goroutines, so that the user who causes an overload bears it.
 func (qs *userQueues) wait(done <-chan struct{}, user string, limit, busy func() int) {
 	q := qs.count(user, 1)

@@ -13,11 +13,11 @@ import (
 )
 
 // Most open columns only point into the file, and HeapBytes covers them. A large column also has parts on the heap,
-// such as a dictionary of decimals. A segment keeps those columns only while somebody counts their memory. Otherwise
-// they last while they are in use, so a merge or a scan of many segments does not accumulate them.
+// such as a dictionary of decimals. A segment caches such a column only if RetainColumns has given it a memory budget with room.
+// Otherwise it holds a weak pointer, so a merge or a scan of many segments does not accumulate decoded columns.
 
-// isLarge reports whether the heap memory of c must be counted. It need not be if it is about that of the column's part of
-// the footer, like the NULL bitmap of most columns. Opening such a column again would read far more than dropping it frees.
+// isLarge reports whether the heap memory of c must be counted. Memory that is tiny relative to the stored column, like
+// most NULL bitmaps, is exempt: freeing it would save little, and reopening the column would verify all its checksums again.
 func (c *Column) isLarge() bool {
 	var stored uint64
 	for e := c.entry; e != nil; e = e.Child {

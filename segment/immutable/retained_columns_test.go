@@ -92,7 +92,7 @@ func TestSortedColumnIsRetainedWithoutRoom(t *testing.T) {
 	}
 }
 
-// A star-tree shares the dictionaries of its dimensions, so it must not keep those that nobody counts.
+// A star-tree shares the dictionaries of its dimensions, so it must not keep those that the memory budget does not cover.
 func TestStarTreeIsKeptOnlyWithItsDictionaries(t *testing.T) {
 	const rows = 5000
 	v := &column.Vector{Type: schema.Type{ID: schema.TypeNumeric}, N: rows}

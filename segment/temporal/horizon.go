@@ -78,8 +78,8 @@ func (r *resolver) splitAtHorizon(s *source, docs *roaring.Bitmap) (within *roar
 	return bitmapOf(all), crossing, nil
 }
 
-// clippedFragments returns the parts of the given fragments, and of the events in crossing, that lie in
-// Query.Known. Like cuts, the result is sorted by document.
+// clippedFragments trims valid-time intervals to the retained range (Query.Known). It takes a list of fragments and a
+// bitmap of whole events that extend beyond that range. The list and the result are both sorted by document.
 func (r *resolver) clippedFragments(s *source, cuts []fragment, crossing column.Bitmap) ([]fragment, error) {
 	n := len(cuts) + crossing.Count()
 	if err := r.reserve(int64(n) * fragmentBytes); err != nil {

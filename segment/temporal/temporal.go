@@ -181,7 +181,7 @@ type Query struct {
 	// UnderPressure, if set, reports whether per-key state of this size should spill to the Table's
 	// Memory instead of being reserved.
 	UnderPressure func(bytes int64) bool
-	// AwaitSpillTurn, if set, is called before a call first spills, and release when that call returns.
+	// AwaitSpillTurn, if set, limits concurrent spilling. A Table method calls it before its first spill, and calls release on return.
 	// Spilled state is accessed at random, so it is only fast while the kernel can keep it in memory.
 	AwaitSpillTurn func() (release func(), err error)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// heldColumns keeps columns open from one batch of rows to the next. A segment does not keep a large column that nobody
-// uses (see segment.DecodedColumn), so each batch would otherwise decode its dictionary and verify its checksums again.
+// heldColumns keeps columns open from one batch of rows to the next. A minion's segments hold large columns only by weak
+// pointers (see segment.DecodedColumn), so each batch could otherwise decode their dictionaries and verify their checksums again.
 // The zero value is ready to use.
 type heldColumns struct {
 	limit   int64 // of bytes; 0 means an eighth of the process's memory
@@ -51,8 +51,8 @@ func (h *heldColumns) open(s *seqIndex, id uint32) (segment.Column, error) {
 	return col, err
 }
 
-// makeRoom reports whether more bytes fit. If necessary, it drops the columns that neither this batch nor the previous
-// one has read. The others stay, because columns that are read in turn would displace each other and none would be reused.
+// makeRoom reports whether a column of the given size fits within the limit. If necessary, it evicts the columns that the last
+// two batches have not read. It evicts no others, because columns that are read in a cycle would then never be reused.
 func (h *heldColumns) makeRoom(bytes int64) bool {
 	limit := cmp.Or(h.limit, resource.Process().Query/2)
 	if h.bytes+bytes > limit && h.swept != h.batch {

@@ -19,7 +19,7 @@ const (
 	decimalDictionaryBytes = 24 * decimalRows
 )
 
-// decimalSegment returns a segment whose columns 1 and 2 each decode a dictionary of decimalDictionaryBytes.
+// decimalSegment returns a segment with two numeric columns. The decoded dictionary of each takes decimalDictionaryBytes.
 func decimalSegment(t *testing.T) (segment.Segment, *schema.Table) {
 	t.Helper()
 	table, batch := &schema.Table{Schema: &schema.Schema{Name: "t"}, Config: &schema.TableConfig{}}, &column.Batch{N: decimalRows}

@@ -257,7 +257,7 @@ func (s *countingSegment) Column(id uint32) (segment.Column, error) {
 	return s.Segment.Column(id)
 }
 
-// A segment does not keep a large column that nobody uses, so opening it for each block would decode its dictionary again.
+// A segment holds a large column only by a weak pointer, so opening it for each block would decode its dictionary again.
 func TestExportOpensColumnsOnce(t *testing.T) {
 	tab, batch := table(blockRows+1, func(t schema.Type) bool { return t == schema.Int64 })
 	seg := &countingSegment{Segment: segmentOf(t, tab, batch)}

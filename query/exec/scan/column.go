@@ -203,7 +203,7 @@ func (c *Column) buildNullBits(buf *pool.Buffers, docs uint32) {
 	c.nullsMu.Lock()
 	defer c.nullsMu.Unlock()
 	if !c.nullsBuilt.Load() && c.Source != nil && c.HasNulls() {
-		// One chunk of a wide table can need more than a thousand of these, with no check for cancellation in between.
+		// Reading one chunk of a wide table can build a NULL bitmap for every column before the scan checks for cancellation.
 		resource.CheckUncharged(uint64(docs / 8))
 		c.nulls = DenseBits(buf, c.Source.Nulls(), docs)
 	}

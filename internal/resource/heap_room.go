@@ -87,11 +87,21 @@ func heapFullError() error {
 		WithHint("Retry when the load is lower, or give the process more memory.")
 }
 
-// checkHeap is called before a allocates n bytes. A light user never waits. Work without a user never fails,
+// A statement is small until its reservations and charges add up to 1/smallStatementShare of the pool.
+const smallStatementShare = 16
+
+// skipsHeapCheck reports whether a may allocate in a full heap. Holding little is not enough for a statement, because a long
+// one can fill the heap with memory that it has released from its account but still refers to. The total says nothing
+// about sessions and scopes, which live for days.
+func (p *Pool) skipsHeapCheck(a *Account) bool {
+	return p.isLight(a) && (a.isSession() || a.scoped || a.taken.Load() <= p.size/smallStatementShare)
+}
+
+// checkHeap is called before a allocates n bytes. A light user's small statement never waits. Work without a user never fails,
 // unless it has a scope.
 func (p *Pool) checkHeap(a *Account, n uint64) error {
 	heap, mayFail := readHeapState(), a.user != "" || a.scoped
-	if heap.objects+n <= heap.full() && !heap.overshoots(n) || p.isLight(a) {
+	if heap.objects+n <= heap.full() && !heap.overshoots(n) || p.skipsHeapCheck(a) {
 		return nil
 	}
 	p.unallocated.Add(int64(n))

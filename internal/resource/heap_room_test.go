@@ -41,6 +41,30 @@ func TestFullHeapRejectsHeavyUsers(t *testing.T) {
 	}
 }
 
+func TestFullHeapEndsLongStatementOfLightUser(t *testing.T) {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
+	uncharged, pool := new([460 << 20]byte), NewPool(256<<20)
+	scope, cancel := pool.WithScope(t.Context(), "light")
+	defer cancel()
+	for name, c := range map[string]struct {
+		account *Account
+		wantMiB int
+	}{
+		"statement": {pool.OpenFor(t.Context(), "light", 0, nil), 16},
+		"session":   {pool.OpenFor(context.Background(), "light", 0, nil), 100},
+		"scope":     {OpenScoped(scope, 0), 100},
+	} {
+		taken := 0
+		for taken < 100 && c.account.Check(1<<20) == nil {
+			taken++
+		}
+		if taken != c.wantMiB {
+			t.Errorf("%s: took %d MiB, want %d", name, taken, c.wantMiB)
+		}
+	}
+	runtime.KeepAlive(uncharged)
+}
+
 func TestReservationMustFitBesideLiveObjects(t *testing.T) {
 	defer debug.SetMemoryLimit(debug.SetMemoryLimit(512 << 20))
 	uncharged, account := new([400 << 20]byte), NewPool(256<<20).OpenFor(context.Background(), "user", 0, nil)

@@ -37,6 +37,7 @@ type Build struct {
 func (p *Pool) buildBudget() int64 { return p.size / 4 * 3 }
 
 // RunBuild waits in FIFO order until b fits beside the other builds, takes its memory as Hold does, and calls work.
+// A large build also waits for the end of a statementTurn, regardless of b.Deadline.
 //
 // work calls grow, from one goroutine, with the total memory that it needs if that may exceed the prediction. grow does not
 // wait for other builds. If it fails, work must return an error, and RunBuild calls work again once more memory is free.
@@ -65,6 +66,8 @@ type buildReservation struct {
 	share    int64 // taken from the budget
 	refused  int64 // the size that grow could not provide, or 0
 	releases []func()
+	// largeSince is when the build began to hold more than a small build, or zero.
+	largeSince time.Time
 }
 
 func (r *buildReservation) run(ctx context.Context, b Build, work func(grow func(int64) error) error) error {
@@ -120,6 +123,10 @@ func (r *buildReservation) admit(ctx context.Context, b Build) error {
 
 // hold raises the memory that the build has taken from the pool to n bytes.
 func (r *buildReservation) hold(n int64) {
+	if r.largeSince.IsZero() && r.shareOf(n) > 0 {
+		r.pool.turn.await(r.done)
+		r.largeSince = time.Now()
+	}
 	r.releases, r.bytes = append(r.releases, r.pool.Hold(r.done, n-r.bytes)), n
 }
 
@@ -138,6 +145,9 @@ func (r *buildReservation) grow(n int64) error {
 }
 
 func (r *buildReservation) release() {
+	if !r.largeSince.IsZero() {
+		r.pool.turn.startAfterBuild(r.largeSince) // before the next build is admitted
+	}
 	for _, release := range r.releases {
 		release()
 	}

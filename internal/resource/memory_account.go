@@ -143,12 +143,12 @@ func (a *Account) take(n int64) error {
 	}
 	if err := a.pool.reserve(a, n); err != nil {
 		a.count(-n)
-		return a.refuse(err)
+		return a.refuse(n, err)
 	}
 	if taken := a.taken.Add(n); a.pool != nil && (taken/heapCheckBytes != (taken-n)/heapCheckBytes || overLimitNow.Load()) {
 		if err := a.pool.checkHeap(a, uint64(n)); err != nil {
 			a.Release(n)
-			return a.refuse(err)
+			return a.refuse(n, err)
 		}
 	}
 	for p := a.peak.Load(); now > p && !a.peak.CompareAndSwap(p, now); p = a.peak.Load() {
@@ -164,8 +164,9 @@ func (a *Account) count(n int64) int64 {
 	return a.used.Add(n)
 }
 
-// refuse returns err, which reports that the process is short of memory, and cancels the scope of a.
-func (a *Account) refuse(err error) error {
+// refuse returns err, which reports that the process lacks n bytes for a, and cancels the scope of a.
+func (a *Account) refuse(n int64, err error) error {
+	a.pool.recordShortage(a, n)
 	if a.scoped {
 		a.end(err)
 	}

@@ -46,6 +46,7 @@ type Pool struct {
 
 	builds      *semaphore.Weighted // the budget of RunBuild, in bytes
 	urgentBuild *semaphore.Weighted // held by the one urgent build that exceeds the budget
+	turn        statementTurn
 }
 
 // NewPool returns a pool of size bytes.
@@ -217,6 +218,7 @@ func (p *Pool) reclaim(a *Account, n int64) error {
 			return p.overPool(a.Used())
 		}
 		if largest.evicted.Load() == nil { // every release wakes all waiters, which must not each format an error
+			p.recordShortage(largest, 0)
 			largest.Evict(p.overPool(largest.Used()))
 		}
 		select {

@@ -20,8 +20,8 @@ const (
 type buildThrottle struct {
 	// shouldYield reports whether queries are running and the build is not urgent.
 	shouldYield func() bool
-	// urgent reports whether the build must finish quickly, because memory is over budget or the
-	// server is draining. If it returns true or is nil, yield skips resource.YieldToQueries.
+	// urgent reports whether the build must finish quickly. If it returns true or is nil, yield skips
+	// resource.YieldToQueries.
 	urgent func() bool
 
 	since  time.Time // start of the current unit of work
@@ -29,11 +29,11 @@ type buildThrottle struct {
 	waited time.Duration // total time spent yielding
 }
 
-// newBuildThrottle returns the throttle for a build that starts now. A build is urgent if memory is
-// over budget or the server is draining.
+// newBuildThrottle returns the throttle for a build that starts now. A build is urgent if unsealed rows are
+// over budget, statements lack the memory that builds hold, or the server is draining.
 func (s *Service) newBuildThrottle() *buildThrottle {
 	urgent := func() bool {
-		return s.segments.Memory.Held.Load() > s.segments.Memory.Budget() || s.env.Draining.Load()
+		return s.segments.Memory.Held.Load() > s.segments.Memory.Budget() || s.env.Memory.BuildsDisplaceStatements() || s.env.Draining.Load()
 	}
 	wanted := func() bool { return s.env.RunningLeaves.Load() > 0 && !urgent() }
 	return &buildThrottle{shouldYield: wanted, urgent: urgent, since: time.Now()}

@@ -96,7 +96,7 @@ func TestHostileUser(t *testing.T) {
 	}
 	t.Logf("%d attacks, %d small queries, at most %d MiB", a.attacks, a.queries, a.peakBytes.Load()>>20)
 	t.Logf("the slowest small query took %v, and the most CPU time during one was %v", a.slowest, a.mostCPU)
-	t.Logf("%d medium queries succeeded, and %d were refused", a.mediumQueries, a.refused)
+	t.Logf("%d medium queries succeeded, and %d were refused, at most %v of CPU time after a success", a.mediumQueries, a.refused, a.longestRefusal)
 	s.kill()
 	if t.Failed() {
 		a.logStall()
@@ -113,6 +113,7 @@ type attack struct {
 	queries          int
 	mediumQueries    int
 	refused          int
+	longestRefusal   time.Duration
 	peakBytes        atomic.Int64
 	slowest, mostCPU time.Duration
 	last, highest    memorySnapshot
@@ -209,7 +210,7 @@ func (a *attack) runMediumQueries(ctx context.Context) {
 		case err == nil:
 			a.mediumQueries, lastSuccess = a.mediumQueries+1, now
 		case errors.As(err, &rejected) && rejected.Code == sqlerr.OutOfMemory && now-lastSuccess <= starvationTime*time.Duration(runtime.NumCPU()):
-			a.refused++
+			a.refused, a.longestRefusal = a.refused+1, max(a.longestRefusal, now-lastSuccess)
 		default:
 			a.fail(ctx, "another user's medium query failed %v of the process's CPU time after its last success: %v", now-lastSuccess, err)
 			return

@@ -166,6 +166,8 @@ var StoredShapes = []Shape{
 		`('{"a": [`+each(200, "1", ",")+`], "b": 1, "c": 1, "i": ' || i || '}')::jsonb FROM generate_series(1, #) i`)),
 	sized("concurrent inverted indexes", 200, concurrentBuilds("bool[]", "USING inverted (v)",
 		"array_fill(i > 1, ARRAY[100000]) FROM generate_series(1, #) i")),
+	repeated("backlog of reindexes", 16, steps("CREATE TABLE t (v text)", "%s", "CREATE INDEX ON t USING text (v)"),
+		steps("INSERT INTO t SELECT string_agg(to_hex(i), ' ') FROM generate_series(1, 1200000) i GROUP BY i % 50", "ALTER TABLE t ADD c# int"), Then),
 	repeated("many columns", 1500, steps("CREATE TABLE t (n int, %s)", "INSERT INTO t (n) SELECT generate_series(1, 200000)", seal, "SELECT count(t.*) FROM t"),
 		"c# numeric DEFAULT #", ","),
 	repeated("many value partitions", 1500, steps(`CREATE TABLE t (%s) WITH (config = '{"tableIndexConfig": `+

@@ -1,0 +1,84 @@
+package resource
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestBuildsTakeTurnsWithStatements(t *testing.T) {
+	for name, c := range map[string]struct {
+		build     Build
+		growsTo   int64
+		takes     time.Duration
+		statement int64 // the bytes that a user asks for twice a second
+		wantEnds  []int // the second at which each build ends
+	}{
+		"displaced":                   {Build{Bytes: 1200}, 0, time.Minute, 500, []int{60, 130, 200}},
+		"short builds":                {Build{Bytes: 1200}, 0, 2 * time.Second, 500, []int{2, 6, 10}},
+		"urgent builds":               {Build{Bytes: 5000, Urgent: true}, 0, 2 * time.Second, 500, []int{2, 6, 10}},
+		"builds that begin small":     {Build{Bytes: 10}, 1100, time.Minute, 500, []int{60, 130, 200}},
+		"statement that fits":         {Build{Bytes: 1200}, 0, time.Minute, 300, []int{60, 120, 180}},
+		"statement beyond the pool":   {Build{Bytes: 1200}, 0, time.Minute, 2000, []int{60, 120, 180}},
+		"statement beyond the builds": {Build{Bytes: 700}, 0, time.Minute, 1000, []int{60, 120, 180}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p, start := NewPool(1600), time.Now()
+			var ends []int
+			var wg sync.WaitGroup
+			wg.Go(func() {
+				for range c.wantEnds {
+					_ = p.RunBuild(t.Context(), c.build, func(grow func(int64) error) error {
+						err := grow(c.growsTo)
+						time.Sleep(c.takes)
+						return err
+					})
+					ends = append(ends, int(time.Since(start).Seconds()))
+				}
+			})
+			time.Sleep(time.Millisecond)
+			for range 600 {
+				a := p.OpenFor(t.Context(), "analyst", 0, func(error) {})
+				_ = a.Reserve(c.statement)
+				a.Close()
+				time.Sleep(500 * time.Millisecond)
+			}
+			if wg.Wait(); !slices.Equal(ends, c.wantEnds) {
+				t.Errorf("%s: the builds ended at %v, want %v", name, ends, c.wantEnds)
+			}
+		})
+	}
+}
+
+func TestEvictionByBuildStartsTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := NewPool(1600)
+		var a *Account
+		a = p.OpenFor(t.Context(), "analyst", 0, func(error) { a.Close() })
+		if err := a.Reserve(500); err != nil {
+			t.Fatal(err)
+		}
+		_ = p.RunBuild(t.Context(), Build{Bytes: 1200}, func(func(int64) error) error {
+			time.Sleep(time.Second)
+			return nil
+		})
+		if !p.BuildsDisplaceStatements() {
+			t.Error("the eviction was not attributed to the build")
+		}
+		for _, next := range []struct {
+			bytes    int64
+			wantWait time.Duration
+		}{{100, 0}, {1200, time.Second}, {1200, 0}} {
+			start := time.Now()
+			_ = p.RunBuild(t.Context(), Build{Bytes: next.bytes}, func(func(int64) error) error { return nil })
+			if waited := time.Since(start); waited != next.wantWait {
+				t.Errorf("a build of %d bytes waited for %v, want %v", next.bytes, waited, next.wantWait)
+			}
+		}
+		if time.Sleep(maxStatementTurn); p.BuildsDisplaceStatements() {
+			t.Error("builds are still urgent")
+		}
+	})
+}

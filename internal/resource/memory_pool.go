@@ -294,7 +294,15 @@ func (p *Pool) release(n int64) {
 	}
 }
 
+// heldBytes returns the bytes that Hold has taken or is waiting for.
+func (p *Pool) heldBytes() int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.held
+}
+
 func (p *Pool) overPool(need int64) error {
 	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs %s, but the limit for all queries in this process is %s", Bytes(need), Bytes(p.size)).
+		WithDetail("%s are in use. Seals, merges and other segment builds need %s.", Bytes(p.Used()), Bytes(p.heldBytes())).
 		WithHint("Reduce the amount of data that the query holds in memory, retry when the load is lower, or give the process more memory.")
 }

@@ -22,10 +22,7 @@ type statementTurn struct {
 // recordShortage is called when a is evicted, or is refused n more bytes. The builds have displaced a if they hold more than
 // its user needs, because the pool would cancel them first if they were statements.
 func (p *Pool) recordShortage(a *Account, n int64) {
-	p.mu.Lock()
-	held := p.held
-	p.mu.Unlock()
-	if held > a.owner.used.Load()+n {
+	if p.heldBytes() > a.owner.used.Load()+n {
 		p.turn.mu.Lock()
 		defer p.turn.mu.Unlock()
 		p.turn.displacedAt = time.Now()

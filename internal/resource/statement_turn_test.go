@@ -1,11 +1,14 @@
 package resource
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 func TestBuildsTakeTurnsWithStatements(t *testing.T) {
@@ -49,6 +52,19 @@ func TestBuildsTakeTurnsWithStatements(t *testing.T) {
 				t.Errorf("%s: the builds ended at %v, want %v", name, ends, c.wantEnds)
 			}
 		})
+	}
+}
+
+func TestRefusalNamesMemoryOfBuilds(t *testing.T) {
+	p := NewPool(400 << 20)
+	defer p.Hold(nil, 280<<20)()
+	other := p.OpenFor(t.Context(), "other", 0, nil)
+	if err := other.Reserve(20 << 20); err != nil {
+		t.Fatal(err)
+	}
+	refusal, ok := errors.AsType[*sqlerr.Error](p.OpenFor(t.Context(), "analyst", 0, nil).Reserve(150 << 20))
+	if want := "300 MB are in use. Seals, merges and other segment builds need 280 MB."; !ok || refusal.Detail != want {
+		t.Errorf("got %#v, want the detail %q", refusal, want)
 	}
 }
 

@@ -212,6 +212,9 @@ func (a *attack) runMediumQueries(ctx context.Context) {
 		case errors.As(err, &rejected) && rejected.Code == sqlerr.OutOfMemory && now-lastSuccess <= starvationTime*time.Duration(runtime.NumCPU()):
 			a.refused, a.longestRefusal = a.refused+1, max(a.longestRefusal, now-lastSuccess)
 		default:
+			if rejected != nil {
+				err = fmt.Errorf("%w: %s", err, rejected.Detail)
+			}
 			a.fail(ctx, "another user's medium query failed %v of the process's CPU time after its last success: %v", now-lastSuccess, err)
 			return
 		}

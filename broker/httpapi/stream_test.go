@@ -3,19 +3,23 @@ package httpapi
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/apache/arrow/go/v17/arrow/ipc"
 	"github.com/apache/arrow/go/v17/parquet/file"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/columnar"
 )
 
@@ -200,5 +204,28 @@ func TestParquetFooterIsCharged(t *testing.T) {
 	}
 	if err != nil || g.charge.Total() < columnWriterBytes+groups*500 {
 		t.Errorf("%d bytes are charged, error %v", g.charge.Total(), err)
+	}
+}
+
+// JSON Lines looks for the table that a result consists of, which must not compare all pairs of columns for each scan.
+func TestJSONLinesOfManyWideScans(t *testing.T) {
+	testutil.Slow(t)
+	c := newClient(t, session.Config{})
+	var columns, filters []string
+	for i := range 1500 {
+		columns = append(columns, fmt.Sprint("column_", i, " int"))
+	}
+	for i := range 1000 {
+		filters = append(filters, fmt.Sprint("(SELECT count(*) FROM wide) > ", i))
+	}
+	c.query("CREATE TABLE wide ("+strings.Join(columns, ",")+")", 200, "")
+	cpuTime := func(accept string) time.Duration {
+		start := testutil.CPUTime()
+		c.accept = accept
+		c.query("SELECT * FROM wide WHERE "+strings.Join(filters, " OR "), 200, "")
+		return testutil.CPUTime() - start
+	}
+	if csv, lines := cpuTime("text/csv"), cpuTime("application/x-ndjson"); lines > 3*csv+2*time.Second {
+		t.Errorf("JSON Lines takes %v of CPU time, and CSV %v", lines, csv)
 	}
 }

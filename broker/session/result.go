@@ -45,16 +45,24 @@ func (r *Result) Columns() []plan.OutCol { return r.exec.Columns }
 
 // WholeTable returns the table whose columns the result consists of, as for SELECT *, or nil.
 func (r *Result) WholeTable() (table *schema.Table) {
-	if q, cols := r.exec.Prepared.Query, r.Columns(); q != nil {
-		plan.EachLeaf(q.Root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
-			lacks := func(f schema.Field) bool {
-				return !slices.ContainsFunc(cols, func(c plan.OutCol) bool { return c.TableOID == l.TableOID && c.Name == f.Name })
-			}
-			if t := l.Table.Visible(); len(t.Schema.Fields) == len(cols) && !slices.ContainsFunc(t.Schema.Fields, lacks) {
-				table = t
-			}
-		})
+	q, cols := r.exec.Prepared.Query, r.Columns()
+	if q == nil {
+		return nil
 	}
+	// A plan can have thousands of leaves, each with a table of thousands of columns.
+	byName := make(map[string]*plan.OutCol, len(cols))
+	for i := range cols {
+		byName[cols[i].Name] = &cols[i]
+	}
+	plan.EachLeaf(q.Root, map[*plan.CTE]bool{}, func(l *plan.Leaf) {
+		lacks := func(f schema.Field) bool {
+			c := byName[f.Name]
+			return c == nil || c.TableOID != l.TableOID
+		}
+		if t := l.Table.Visible(); len(t.Schema.Fields) == len(cols) && !slices.ContainsFunc(t.Schema.Fields, lacks) {
+			table = t
+		}
+	})
 	return table
 }
 

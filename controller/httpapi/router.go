@@ -214,19 +214,23 @@ func (srv *Server) respond(rt *Route, r *http.Request) (any, error) {
 	if errors.Is(err, context.Canceled) && r.Context().Err() != nil { // for example, to reclaim the request's memory
 		return nil, api.Errorf(http.StatusServiceUnavailable, "request was canceled, but may have taken effect: %v", context.Cause(r.Context()))
 	}
-	if _, raw := v.(json.RawMessage); raw || err != nil {
-		return v, err
+	if err != nil {
+		return nil, err
 	}
-	if invariants.Enabled && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
+	body, encoded := v.(json.RawMessage)
+	if invariants.Enabled && !encoded && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
 		return nil, fmt.Errorf("the handler of %s %s returned type %T, but the API specification declares %T", rt.Method, rt.Path, v, rt.Out)
 	}
-	if reads {
-		// The encoded response stays in memory for as long as the client takes to read it.
-		if body, err := json.Marshal(v); err == nil { // otherwise WriteJSON reports the error
-			return json.RawMessage(body), Reserve(r, len(body))
+	if !reads {
+		return v, nil
+	}
+	if !encoded {
+		if body, err = json.Marshal(v); err != nil {
+			return nil, fmt.Errorf("could not encode the response: %w", err)
 		}
 	}
-	return v, nil
+	// The encoded response stays in memory for as long as the client takes to read it.
+	return body, Reserve(r, cap(body))
 }
 
 // syncedOnly returns 503 until the controller has caught up, because an incomplete state would

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
@@ -92,5 +94,19 @@ func TestCanceledRequestReportsTheCause(t *testing.T) {
 	_, err := (&Server{}).respond(route, httptest.NewRequestWithContext(ctx, http.MethodPut, "/", nil))
 	if !errors.Is(err, api.ErrUnavailable) || !strings.Contains(err.Error(), "out of memory") {
 		t.Errorf("got %v, want status 503 with the cause", err)
+	}
+}
+
+// A response stays in memory for as long as the client takes to read it, whoever has encoded it.
+func TestResponsesAreCharged(t *testing.T) {
+	text := strings.Repeat("a", 2<<20)
+	for _, response := range []any{text, json.RawMessage(`"` + text + `"`)} {
+		srv := &Server{Memory: resource.NewPool(1 << 20)}
+		route := &Route{Method: http.MethodGet, Handle: func(*http.Request) (any, error) { return response, nil }}
+		w := httptest.NewRecorder()
+		srv.chargeRequest(route, srv.handler(route)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		if w.Code != http.StatusServiceUnavailable || srv.Memory.Used() != 0 {
+			t.Errorf("%T: status %d, and %d bytes are still charged", response, w.Code, srv.Memory.Used())
+		}
 	}
 }

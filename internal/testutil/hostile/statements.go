@@ -411,6 +411,8 @@ var Requests = []Request{
 	{"broker", "POST", "/query/sql", repeated("quoted predicate", 300_000,
 		`{"sql": "SELECT distinctCountThetaSketch(n, '', 'n IN (%s)', '$1') FROM numbers"}`, "n+n+n+n+n+n+n+n", ",")},
 	{"broker", "POST", "/query/sql", repeated("element predicate", 100_000, `{"sql": "SELECT filterMv(ARRAY['a'], 'v IN (%s)')"}`, "repeat(''#'', 10000)", ",")},
+	{"controller", "POST", "/schemas/validate", repeated("escaped schema", 250_000,
+		`{"schemaName": "s", "dimensionFieldSpecs": [{"name": "a", "dataType": "STRING", "defaultNullValue": "%s"}]}`, "<", "")},
 	{"controller", "POST", "/sql", repeated("proxied retries", 15, `{"sql": "SELECT %s 1 %s"}`, "((SELECT", " ", ") + 1)", "")},
 	{"controller", "POST", "/sql", repeated("proxied CTEs", 50_000, `{"sql": "WITH %s SELECT 1"}`, "c# AS (TABLE t#)", ",")},
 	{"controller", "POST", "/sql", repeated("proxied SQL", 1_900_000, `{"sql": "SELECT %s"}`, "n+n", ",")},

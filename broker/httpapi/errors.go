@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/http"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -76,7 +78,7 @@ func pinotCode(err error) int {
 func errorText(err error) string {
 	var e *sqlerr.Error
 	if !errors.As(err, &e) {
-		return err.Error()
+		return httpmemory.ShortenError(err.Error())
 	}
 	text := e.Message
 	if e.Detail != "" {
@@ -88,6 +90,9 @@ func errorText(err error) string {
 	return text + "\nSQLSTATE: " + e.Code
 }
 
+// caretContextBytes limits the SQL that an error quotes on each side of its position.
+const caretContextBytes = 500
+
 // withCaret returns a copy of err whose message also quotes the offending line of sql, with a caret
 // under the error position. An error without a position is returned unchanged.
 func withCaret(err error, sql string) error {
@@ -96,13 +101,16 @@ func withCaret(err error, sql string) error {
 		return err
 	}
 	at := e.Position - 1
-	from := strings.LastIndexByte(sql[:at], '\n') + 1
-	line := sql[from:]
-	if i := strings.IndexByte(line, '\n'); i >= 0 {
-		line = line[:i]
+	before := sql[strings.LastIndexByte(sql[:at], '\n')+1 : at]
+	after, _, _ := strings.Cut(sql[at:], "\n")
+	if len(before) > caretContextBytes {
+		before = "…" + strings.ToValidUTF8(before[len(before)-caretContextBytes:], "")
+	}
+	if len(after) > caretContextBytes {
+		after = strings.ToValidUTF8(after[:caretContextBytes], "") + "…"
 	}
 	c := *e
-	c.Message += "\n" + line + "\n" + strings.Repeat(" ", len([]rune(sql[from:at]))) + "^"
+	c.Message += "\n" + before + after + "\n" + strings.Repeat(" ", utf8.RuneCountInString(before)) + "^"
 	return &c
 }
 
@@ -162,7 +170,7 @@ type errorDocument struct {
 }
 
 func newErrorDocument(err error) errorDocument {
-	doc := errorDocument{Code: statusOf(err), Error: err.Error(), SQLState: sqlStateOf(err)}
+	doc := errorDocument{Code: statusOf(err), Error: httpmemory.ShortenError(err.Error()), SQLState: sqlStateOf(err)}
 	if e, ok := errors.AsType[*sqlerr.Error](err); ok {
 		doc.Error, doc.Detail, doc.Hint = e.Message, e.Detail, e.Hint
 	}

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/stmt/bulk"
@@ -155,7 +156,7 @@ type flexibleBool bool
 func (b *flexibleBool) UnmarshalJSON(raw []byte) error {
 	v, err := strconv.ParseBool(strings.Trim(string(raw), `"`))
 	if err != nil {
-		return fmt.Errorf("%s must be true or false", raw)
+		return fmt.Errorf("%.100s must be true or false", raw)
 	}
 	*b = flexibleBool(v)
 	return nil
@@ -190,6 +191,8 @@ func (h *Handler) readBody(w http.ResponseWriter, r *http.Request) ([]byte, erro
 		return nil, &statusError{http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes", large.Limit)}
 	case err != nil && sqlerr.Code(err) != sqlerr.OutOfMemory:
 		return nil, &statusError{http.StatusBadRequest, "could not read request body: " + err.Error()}
+	case err == nil && !utf8.Valid(body): // decoding would silently replace each invalid byte with three others
+		return nil, &statusError{http.StatusBadRequest, "request body is not valid UTF-8"}
 	}
 	return body, err
 }
@@ -222,7 +225,7 @@ func (h *Handler) reject(w http.ResponseWriter, r *http.Request, why string) {
 		httpError(w, http.StatusBadRequest, why)
 		return
 	}
-	h.write(w, failure(errorJSONParsing, why))
+	h.write(w, failure(errorJSONParsing, httpmemory.ShortenError(why)))
 }
 
 // run executes a request to one of Pinot's routes.
@@ -265,7 +268,7 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 func failed(err error) *response {
 	var oe *optionError
 	if errors.As(err, &oe) {
-		return failure(errorQueryValidation, oe.Error())
+		return failure(errorQueryValidation, errorText(oe))
 	}
 	return failure(pinotCode(err), errorText(err))
 }
@@ -351,5 +354,5 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 }
 
 func httpError(w http.ResponseWriter, status int, text string) {
-	writeJSON(w, status, map[string]any{"code": status, "error": text})
+	writeJSON(w, status, map[string]any{"code": status, "error": httpmemory.ShortenError(text)})
 }

@@ -90,6 +90,9 @@ func (h *Handler) readNativeRequest(w http.ResponseWriter, r *http.Request) (req
 	if err != nil {
 		return req, err
 	}
+	if hasLongFieldName(body) {
+		return req, &statusError{http.StatusBadRequest, "request body is not a valid JSON query: unknown field with a very long name"}
+	}
 	dec := json.NewDecoder(bytes.NewReader(body))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&req); err != nil {
@@ -99,6 +102,17 @@ func (h *Handler) readNativeRequest(w http.ResponseWriter, r *http.Request) (req
 		return req, &statusError{http.StatusBadRequest, "request body must be a single JSON object"}
 	}
 	return req, nil
+}
+
+// hasLongFieldName reports whether a JSON object has a member whose name cannot be that of a known field. The decoder
+// would quote the whole name in its error, which takes dozens of times the size of the request.
+func hasLongFieldName(body []byte) (found bool) {
+	const maxNameBytes = 1000
+	jsontext.EachMember(body, func(name, _ []byte) bool {
+		found = len(name) > maxNameBytes
+		return !found
+	})
+	return found
 }
 
 func applySettings(s *session.Session, values map[string]json.RawMessage) error {

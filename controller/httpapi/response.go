@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/rest"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 )
 
 // WriteJSON sends v as an uncacheable JSON response.
@@ -37,7 +38,7 @@ func WriteError(w http.ResponseWriter, err error) {
 	if !errors.As(err, &e) {
 		e = &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}
 	}
-	body, _ := json.Marshal(apierr.Error{Code: e.Code, Error: e.Message}) // cannot fail for these types
+	body, _ := json.Marshal(apierr.Error{Code: e.Code, Error: httpmemory.ShortenError(e.Message)}) // cannot fail for these types
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(e.Code)

@@ -110,3 +110,11 @@ func TestResponsesAreCharged(t *testing.T) {
 		}
 	}
 }
+
+func TestErrorsDoNotGrowWithRequests(t *testing.T) {
+	w := httptest.NewRecorder()
+	WriteError(w, api.Errorf(http.StatusNotFound, "path %s not found", strings.Repeat("<", 65_000)))
+	if w.Code != http.StatusNotFound || w.Body.Len() > 32<<10 {
+		t.Errorf("status %d with %d bytes", w.Code, w.Body.Len())
+	}
+}

@@ -67,6 +67,36 @@ func TestMalformedRequests(t *testing.T) {
 	f("server-http-addr", "GET /segments/x/%2e%2e%2fx", "")
 }
 
+// A redirect repeats the URL twice, and no account covers it while the client does not read.
+func TestLongURLsAreNotRedirected(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	f := func(flag, path string, queryBytes, want int) {
+		t.Helper()
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Addr(flag)+path+"?"+strings.Repeat("a", queryBytes), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		res, err := client.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		body, err := io.ReadAll(res.Body)
+		if size := len(body) + len(res.Header.Get("Location")); err != nil || res.StatusCode != want || size > 1000 {
+			t.Errorf("%s %s: status %d with %d bytes (error %v), want %d", flag, path, res.StatusCode, size, err, want)
+		}
+	}
+	for _, flag := range []string{"broker-addr", "controller-addr", "server-http-addr"} {
+		f(flag, "//health", 10, http.StatusTemporaryRedirect)
+		f(flag, "//health", 60_000, http.StatusRequestURITooLong)
+		f(flag, "/health/liveness", 60_000, http.StatusOK)
+	}
+	f("controller-addr", "/ui", 60_000, http.StatusRequestURITooLong)
+}
+
 // TestGarbageOnEveryPort sends garbage to every port. The process must survive and leak no internals.
 func TestGarbageOnEveryPort(t *testing.T) {
 	testutil.Slow(t)

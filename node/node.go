@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
 	"github.com/alluviumdb/alluvium/internal/disconnect"
 	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -332,7 +333,7 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		Metrics:     metrics,
 	})
 	mux.Handle("/", role.Handler())
-	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(disconnect.CancelRequests(obs.Recover(mux, n.log)))),
+	srv := &http.Server{Handler: n.tls.Guard(auth.CloseUnauthenticated(disconnect.CancelRequests(obs.Recover(httpmemory.LimitRedirects(mux), n.log)))),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return certs.ConnContext(auth.ConnContext(disconnect.ConnContext(ctx, c), c), c)
 		},

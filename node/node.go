@@ -339,7 +339,7 @@ func (n *Node) serveHTTP(l net.Listener, name string, role httpRole) {
 		},
 		ReadHeaderTimeout: auth.PreAuthTimeout, IdleTimeout: 6 * time.Minute, MaxHeaderBytes: auth.MaxHeaderBytes,
 		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug)}
-	auth.LimitHeaderLines(srv)
+	auth.LimitHeaders(srv)
 	l = auth.NewPreAuthLimiter(0).Listener(n.tls.HTTP(newClientListener(l, resource.Process().Total)))
 	n.onClose(func(ctx context.Context) {
 		if srv.Shutdown(ctx) != nil {

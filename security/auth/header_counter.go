@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net"
 	"net/http"
@@ -12,12 +13,23 @@ import (
 // takes over a hundred bytes however short it is.
 const maxHeaderLines = 500
 
-var errTooManyHeaders = errors.New("the request has too many header lines")
+// A parsed header takes about three times its size, and stays in memory for as long as the client delays its request.
+// The requests of a listener therefore share sharedHeaderBytes for the part of their headers beyond freeHeaderBytes.
+const freeHeaderBytes, sharedHeaderBytes = 16 << 10, 16 << 20
 
-// headerCounter counts the lines that a connection receives while an HTTP/1 server reads a request's header.
+var (
+	errTooManyHeaders      = errors.New("the request has too many header lines")
+	errTooManyLargeHeaders = errors.New("too many requests with large headers are in progress")
+)
+
+// headerCounter counts the lines and bytes that a connection receives while an HTTP/1 server reads a request's header.
 type headerCounter struct {
 	counting atomic.Bool
 	lines    atomic.Int64
+	bytes    atomic.Int64
+	// refused makes a failure of chargeHeader final. The server's bufio.Reader takes a read error for the end of a line,
+	// and would go on to parse the header without the data that was refused.
+	refused atomic.Bool
 }
 
 // add counts received data, and reports whether the header is within the limit. The data may continue with the body, so
@@ -30,11 +42,47 @@ func (h *headerCounter) add(data []byte) bool {
 	return h.lines.Add(lines)-lines <= maxHeaderLines
 }
 
-// LimitHeaderLines makes srv refuse a request with very many header lines before it has parsed them all. srv must serve
-// HTTP/1 on a PreAuthLimiter's listener, and use ConnContext.
-func LimitHeaderLines(srv *http.Server) {
+// chargeHeader counts n received bytes, and reports whether they fit in the client's share of sharedHeaderBytes.
+// The client is the connection's user, or its address before a login. Administrators are not limited.
+func (pc *pendingConn) chargeHeader(n int) bool {
+	if !pc.header.counting.Load() || pc.header.bytes.Add(int64(n)) <= freeHeaderBytes {
+		return true
+	}
+	s := pc.slot
+	s.limiter.mu.Lock()
+	defer s.limiter.mu.Unlock()
+	if s.closed || pc.admitted.Load() && s.user == "" {
+		return true
+	}
+	if s.headerBytes == 0 {
+		s.headerClient = cmp.Or(s.user, AnonymousUser+s.from)
+	}
+	if !s.limiter.headers.Take(s.headerClient, int64(n)) {
+		return false
+	}
+	s.headerBytes += int64(n)
+	return true
+}
+
+// releaseHeaderLocked undoes chargeHeader. The caller holds s.limiter.mu.
+func (s *Slot) releaseHeaderLocked() {
+	if s.headerBytes > 0 {
+		s.limiter.headers.Release(s.headerClient, s.headerBytes)
+		s.headerBytes = 0
+	}
+}
+
+// LimitHeaders makes srv refuse a request before it has parsed the whole header, if the header has very many lines, or if
+// it is large and its client has too many such requests. srv must serve HTTP/1 on a PreAuthLimiter's listener, and use
+// ConnContext.
+func LimitHeaders(srv *http.Server) {
 	srv.ConnState = func(c net.Conn, state http.ConnState) {
 		if pc, ok := c.(*pendingConn); ok && (state == http.StateNew || state == http.StateIdle) {
+			if pc.header.bytes.Swap(0) > freeHeaderBytes {
+				pc.slot.limiter.mu.Lock()
+				pc.slot.releaseHeaderLocked()
+				pc.slot.limiter.mu.Unlock()
+			}
 			pc.header.lines.Store(0)
 			pc.header.counting.Store(true)
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 const (
@@ -28,7 +30,8 @@ const (
 // Its Listener also limits the authenticated connections of each user, to twice the number of slots, and
 // throttles them while the process is overloaded.
 type PreAuthLimiter struct {
-	slots int
+	slots   int
+	headers resource.SharedLimit // see sharedHeaderBytes
 
 	mu      sync.Mutex
 	pending list.List       // the *Slot of each unauthenticated connection, oldest first
@@ -49,6 +52,9 @@ type Slot struct {
 	active bool
 	user   string // the key under which limiter.byUser counts the connection, or ""
 	closed bool
+	// headerBytes is what the current request has taken from limiter.headers, under the key headerClient.
+	headerBytes  int64
+	headerClient string
 }
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
@@ -57,7 +63,7 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 	if slots == 0 {
 		slots = min(defaultSlots, fileBudget())
 	}
-	return &PreAuthLimiter{slots: slots, from: map[string]*int{}, byUser: map[string]int{}}
+	return &PreAuthLimiter{slots: slots, headers: resource.SharedLimit{Limit: sharedHeaderBytes}, from: map[string]*int{}, byUser: map[string]int{}}
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
@@ -175,6 +181,9 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	if pc.maxBytes > 0 && pc.received > pc.maxBytes && !pc.admitted.Load() {
 		return 0, errTooMuchData
 	}
+	if pc.header.refused.Load() {
+		return 0, errTooManyLargeHeaders
+	}
 	n, err := pc.Conn.Read(p)
 	pc.received += n
 	if n > 0 && !pc.active.Swap(true) {
@@ -182,6 +191,10 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	}
 	if !pc.header.add(p[:n]) {
 		return 0, errTooManyHeaders
+	}
+	if !pc.chargeHeader(n) {
+		pc.header.refused.Store(true)
+		return 0, errTooManyLargeHeaders
 	}
 	pc.throttle.afterRead(n)
 	return n, err
@@ -211,6 +224,7 @@ func (pc *pendingConn) Close() error {
 	s, l := pc.slot, pc.slot.limiter
 	l.mu.Lock()
 	s.releaseLocked()
+	s.releaseHeaderLocked()
 	if s.user != "" {
 		if l.byUser[s.user]--; l.byUser[s.user] == 0 {
 			delete(l.byUser, s.user)

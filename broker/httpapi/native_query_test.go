@@ -162,3 +162,13 @@ func TestIncompleteResultsFail(t *testing.T) {
 		t.Errorf("CSV over HTTP/1.0: status %d", w.Code)
 	}
 }
+
+// A short statement can have a notice for each table, and a request keeps the notices of all its statements.
+func TestWarningsAreLimited(t *testing.T) {
+	c := newClient(t, session.Config{})
+	script := strings.Repeat("DROP TABLE IF EXISTS "+strings.Repeat("a, ", 99)+"a;", 100)
+	w := c.expect("POST /v1/query", `{"sql": "`+script+`"}`, 200, `"warnings":["NOTICE: table`)
+	if body := w.Body.String(); len(body) > 100<<10 || !strings.HasSuffix(body, `skipping","further warnings were omitted"]}`+"\n") {
+		t.Errorf("the response has %d bytes and ends with %s", len(body), body[len(body)-100:])
+	}
+}

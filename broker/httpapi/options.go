@@ -88,8 +88,9 @@ const optionClientID = "clientqueryid"
 type requestOptions struct {
 	clientID *string
 	// warnings tells the client which of its options were ignored.
-	warnings []string
-	rules    plan.PinotRules
+	warnings     []string
+	warningBytes int // see maxWarningBytes
+	rules        plan.PinotRules
 	// cursor is true if the result must be stored for paging. pageRows is the size of the first
 	// page; if it is 0, the URL parameter applies.
 	cursor   bool
@@ -230,6 +231,17 @@ func checkDatabase(name string) error {
 	return nil
 }
 
+// maxWarningBytes limits the warnings of a request, which are not charged. A short statement can have a notice for
+// each table, and a request can have any number of statements.
+const maxWarningBytes = 64 << 10
+
 func (o *requestOptions) warn(format string, args ...any) {
-	o.warnings = append(o.warnings, fmt.Sprintf(format, args...))
+	if o.warningBytes > maxWarningBytes {
+		return
+	}
+	text := fmt.Sprintf(format, args...)
+	if o.warningBytes += len(text); o.warningBytes > maxWarningBytes {
+		text = "further warnings were omitted"
+	}
+	o.warnings = append(o.warnings, text)
 }

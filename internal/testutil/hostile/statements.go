@@ -413,6 +413,7 @@ var Requests = []Request{
 	{"broker", "POST", "/query/sql", repeated("element predicate", 100_000, `{"sql": "SELECT filterMv(ARRAY['a'], 'v IN (%s)')"}`, "repeat(''#'', 10000)", ",")},
 	{"broker", "POST", "/v1/query", repeated("long field name", 15_000_000, `{"%s": 1}`, "\x7f", "")},
 	{"broker", "POST", "/query/sql", repeated("invalid UTF-8", 15_000_000, `{"%s": 1}`, "\xff", "")},
+	{"broker", "POST", "/v1/query", repeated("many warnings", 500, `{"sql": "%s"}`, "DROP TABLE IF EXISTS "+each(1000, "a", ","), ";")},
 	{"broker", "GET", "//?" + strings.Repeat(`"`, 60_000), sized("long redirect", 1, "")},
 	{"controller", "GET", "/" + strings.Repeat("<", 20_000), sized("long path", 1, "")},
 	{"controller", "POST", "/schemas/validate", repeated("escaped schema", 250_000,

@@ -115,7 +115,13 @@ func hasLongFieldName(body []byte) (found bool) {
 	return found
 }
 
+// maxSettings limits the settings of a request, because no statement timeout covers applying them.
+const maxSettings = 2000
+
 func applySettings(s *session.Session, values map[string]json.RawMessage) error {
+	if len(values) > maxSettings {
+		return sqlerr.New("54000", "a request can have at most %d settings", maxSettings)
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if settings.IsTransactionMode(name) { // it would have no effect, because no transaction is open yet
 			return sqlerr.New(sqlerr.InvalidParameter, "setting %q applies only within a transaction", name).WithHint("Use default_%s instead.", name)

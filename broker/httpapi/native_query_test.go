@@ -172,3 +172,17 @@ func TestWarningsAreLimited(t *testing.T) {
 		t.Errorf("the response has %d bytes and ends with %s", len(body), body[len(body)-100:])
 	}
 }
+
+// Settings are applied before a statement starts, so no timeout covers them. Their names ignore case, so the
+// session's memory does not limit their number.
+func TestSettingsAreLimited(t *testing.T) {
+	c := newClient(t, session.Config{})
+	values := map[string]int{}
+	for i := range 1 << 12 {
+		values["a."+strings.NewReplacer("0", "b", "1", "B").Replace(fmt.Sprintf("%012b", i))] = 1
+	}
+	body, _ := json.Marshal(sqlBody{"sql": "SELECT 1", "settings": values})
+	if status, response := call(c.h, "POST", "/v1/query", body); status != 400 || !strings.Contains(string(response), "54000") {
+		t.Errorf("status %d: %s", status, response)
+	}
+}

@@ -17,6 +17,9 @@ const maxHeaderLines = 500
 // The requests of a listener therefore share sharedHeaderBytes for the part of their headers beyond freeHeaderBytes.
 const freeHeaderBytes, sharedHeaderBytes = 16 << 10, 16 << 20
 
+// headerLineBytes is what each line adds to the size of a header, for its entry in the parsed map.
+const headerLineBytes = 64
+
 var (
 	errTooManyHeaders      = errors.New("the request has too many header lines")
 	errTooManyLargeHeaders = errors.New("too many requests with large headers are in progress")
@@ -42,10 +45,15 @@ func (h *headerCounter) add(data []byte) bool {
 	return h.lines.Add(lines)-lines <= maxHeaderLines
 }
 
-// chargeHeader counts n received bytes, and reports whether they fit in the client's share of sharedHeaderBytes.
+// chargeHeader counts received data, and reports whether it fits in the client's share of sharedHeaderBytes.
 // The client is the connection's user, or its address before a login. Administrators are not limited.
-func (pc *pendingConn) chargeHeader(n int) bool {
-	if !pc.header.counting.Load() || pc.header.bytes.Add(int64(n)) <= freeHeaderBytes {
+func (pc *pendingConn) chargeHeader(data []byte) bool {
+	if !pc.header.counting.Load() {
+		return true
+	}
+	header, _, _ := bytes.Cut(data, []byte("\r\n\r\n"))
+	n := int64(len(data) + headerLineBytes*bytes.Count(header, []byte{'\n'}))
+	if pc.header.bytes.Add(n) <= freeHeaderBytes {
 		return true
 	}
 	s := pc.slot
@@ -57,10 +65,10 @@ func (pc *pendingConn) chargeHeader(n int) bool {
 	if s.headerBytes == 0 {
 		s.headerClient = cmp.Or(s.user, AnonymousUser+s.from)
 	}
-	if !s.limiter.headers.Take(s.headerClient, int64(n)) {
+	if !s.limiter.headers.Take(s.headerClient, n) {
 		return false
 	}
-	s.headerBytes += int64(n)
+	s.headerBytes += n
 	return true
 }
 

@@ -116,3 +116,17 @@ func TestRefusedHeaderStaysRefused(t *testing.T) {
 		limiter.headers.Release("", sharedHeaderBytes/2)
 	}
 }
+
+func TestShortHeaderLinesAreCharged(t *testing.T) {
+	f := func(data string, charged bool) {
+		t.Helper()
+		pc := &pendingConn{slot: &Slot{limiter: NewPreAuthLimiter(0)}}
+		pc.header.counting.Store(true)
+		if !pc.chargeHeader([]byte(data)) || charged != (pc.slot.headerBytes > 0) {
+			t.Errorf("%.30q: %d bytes are charged", data, pc.slot.headerBytes)
+		}
+	}
+	f(strings.Repeat("a: b\r\n", 20), false)
+	f(strings.Repeat("a: b\r\n", 490), true)
+	f("a: b\r\n\r\n"+strings.Repeat("1\n", 2000), false) // the lines of a body do not count
+}

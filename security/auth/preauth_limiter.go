@@ -192,7 +192,7 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	if !pc.header.add(p[:n]) {
 		return 0, errTooManyHeaders
 	}
-	if !pc.chargeHeader(n) {
+	if !pc.chargeHeader(p[:n]) {
 		pc.header.refused.Store(true)
 		return 0, errTooManyLargeHeaders
 	}

@@ -67,8 +67,8 @@ func TestMalformedRequests(t *testing.T) {
 	f("server-http-addr", "GET /segments/x/%2e%2e%2fx", "")
 }
 
-// A redirect repeats the URL twice, and no account covers it while the client does not read.
-func TestLongURLsAreNotRedirected(t *testing.T) {
+// A redirect repeats the URL twice, and no account covers it while the client does not read. A long path is also slow to route.
+func TestLongURLs(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	n := startSecuredNode(t, nil)
@@ -95,6 +95,7 @@ func TestLongURLsAreNotRedirected(t *testing.T) {
 		f(flag, "/health/liveness", 60_000, http.StatusOK)
 	}
 	f("controller-addr", "/ui", 60_000, http.StatusRequestURITooLong)
+	f("controller-addr", "/"+strings.Repeat("a", 5000), 0, http.StatusRequestURITooLong)
 }
 
 // TestGarbageOnEveryPort sends garbage to every port. The process must survive and leak no internals.

@@ -127,7 +127,21 @@ func (srv *Server) Mount(routes []Route) http.Handler {
 	page := ui.Handler()
 	ro.mux.Handle("GET /{$}", page)
 	ro.mux.Handle("GET /ui/", page)
-	return secureHeaders(origins.Handler(srv.Gate.Cookies(ro)))
+	return secureHeaders(limitPath(origins.Handler(srv.Gate.Cookies(ro))))
+}
+
+// maxPathBytes limits the path of a request. The router matches a path without a route dozens of times, before any login.
+const maxPathBytes = 4 << 10
+
+// limitPath answers a request whose path is longer than maxPathBytes with status 414.
+func limitPath(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.URL.Path) > maxPathBytes {
+			WriteError(w, api.Errorf(http.StatusRequestURITooLong, "the path is longer than %d bytes", maxPathBytes))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // add mounts a route behind authentication and metrics.

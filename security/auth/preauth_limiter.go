@@ -18,6 +18,9 @@ const (
 	PreAuthTimeout = 10 * time.Second
 	// defaultSlots is the default limit on unauthenticated connections.
 	defaultSlots = 500
+	// memoryPerConnection is how much memory the process must have for each connection that a user may open to a
+	// listener. A connection with a request in progress takes about 100 KiB, which is not charged.
+	memoryPerConnection = 2 << 20
 	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
 	MaxHeaderBytes = 64 << 10
 )
@@ -27,10 +30,11 @@ const (
 // most slots, preferring silent connections, then the oldest. Logins take milliseconds, so a
 // connection flood does not lock out other clients. It is safe for concurrent use.
 //
-// Its Listener also limits the authenticated connections of each user, to twice the number of slots, and
-// throttles them while the process is overloaded.
+// Its Listener also limits the authenticated connections of each user, and throttles them while the process
+// is overloaded.
 type PreAuthLimiter struct {
 	slots   int
+	perUser int // see connectionsPerUser
 	headers resource.SharedLimit // see sharedHeaderBytes
 
 	mu      sync.Mutex
@@ -63,7 +67,15 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 	if slots == 0 {
 		slots = min(defaultSlots, fileBudget())
 	}
-	return &PreAuthLimiter{slots: slots, headers: resource.SharedLimit{Limit: sharedHeaderBytes}, from: map[string]*int{}, byUser: map[string]int{}}
+	return &PreAuthLimiter{
+		slots: slots, perUser: connectionsPerUser(slots, resource.Process().Total), headers: resource.SharedLimit{Limit: sharedHeaderBytes},
+		from: map[string]*int{}, byUser: map[string]int{},
+	}
+}
+
+// connectionsPerUser returns the limit on a user's authenticated connections in a process with memoryBytes.
+func connectionsPerUser(slots int, memoryBytes int64) int {
+	return int(min(2*int64(slots), memoryBytes/memoryPerConnection))
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
@@ -247,7 +259,7 @@ func (pc *pendingConn) admit(user string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if user != "" && !s.closed && s.user == "" {
-		if l.byUser[user] >= 2*l.slots {
+		if l.byUser[user] >= l.perUser {
 			return false
 		}
 		l.byUser[user]++

@@ -149,3 +149,11 @@ func TestConnectionsPerUser(t *testing.T) {
 		f("", true)
 	}
 }
+
+func TestConnectionsPerUserFollowMemory(t *testing.T) {
+	for memory, want := range map[int64]int{820 << 20: 410, 64 << 30: 1000} {
+		if got := connectionsPerUser(defaultSlots, memory); got != want {
+			t.Errorf("%d MiB: %d connections, want %d", memory>>20, got, want)
+		}
+	}
+}

@@ -1,82 +1,71 @@
 package auth
 
 import (
-	"bytes"
-	"cmp"
 	"errors"
 	"net"
 	"net/http"
 	"sync/atomic"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // maxHeaderLines limits the lines of a request's header. MaxHeaderBytes is not enough, because a parsed line
-// takes over a hundred bytes however short it is.
-const maxHeaderLines = 500
+// takes over a hundred bytes however short it is. Apache and Tomcat have the same limit.
+const maxHeaderLines = 100
 
 // A parsed header takes about three times its size, and stays in memory for as long as the client delays its request.
-// The requests of a listener therefore share sharedHeaderBytes for the part of their headers beyond freeHeaderBytes.
-const freeHeaderBytes, sharedHeaderBytes = 16 << 10, 16 << 20
+// The users of a listener therefore share sharedHeaderBytes for the part of their headers beyond freeHeaderBytes. Connections that
+// have not logged in share the same amount separately, so that they cannot take it from users.
+const freeHeaderBytes, sharedHeaderBytes = 16 << 10, 8 << 20
 
-// headerLineBytes is what each line adds to the size of a header, for its entry in the parsed map.
-const headerLineBytes = 64
+var errTooManyLargeHeaders = errors.New("too many requests with large headers are in progress")
 
-var (
-	errTooManyHeaders      = errors.New("the request has too many header lines")
-	errTooManyLargeHeaders = errors.New("too many requests with large headers are in progress")
-)
-
-// headerCounter counts the lines and bytes that a connection receives while an HTTP/1 server reads a request's header.
+// headerCounter counts the bytes that a connection receives while an HTTP/1 server reads a request's header.
 type headerCounter struct {
 	counting atomic.Bool
-	lines    atomic.Int64
 	bytes    atomic.Int64
 	// refused makes a failure of chargeHeader final. The server's bufio.Reader takes a read error for the end of a line,
 	// and would go on to parse the header without the data that was refused.
 	refused atomic.Bool
 }
 
-// add counts received data, and reports whether the header is within the limit. The data may continue with the body, so
-// its lines count only if the server asks for more of the header.
-func (h *headerCounter) add(data []byte) bool {
-	if !h.counting.Load() {
-		return true
-	}
-	lines := int64(bytes.Count(data, []byte{'\n'}))
-	return h.lines.Add(lines)-lines <= maxHeaderLines
+// headerCharge is what a connection's current request has taken from a limit. The zero value is no charge.
+type headerCharge struct {
+	limit  *resource.SharedLimit
+	client string
+	bytes  int64
 }
 
-// chargeHeader counts received data, and reports whether it fits in the client's share of sharedHeaderBytes.
+// chargeHeader counts n received bytes, and reports whether they fit in the client's share of sharedHeaderBytes.
 // The client is the connection's user, or its address before a login. Administrators are not limited.
-func (pc *pendingConn) chargeHeader(data []byte) bool {
-	if !pc.header.counting.Load() {
-		return true
-	}
-	header, _, _ := bytes.Cut(data, []byte("\r\n\r\n"))
-	n := int64(len(data) + headerLineBytes*bytes.Count(header, []byte{'\n'}))
-	if pc.header.bytes.Add(n) <= freeHeaderBytes {
+func (pc *pendingConn) chargeHeader(n int64) bool {
+	if !pc.header.counting.Load() || pc.header.bytes.Add(n) <= freeHeaderBytes {
 		return true
 	}
 	s := pc.slot
 	s.limiter.mu.Lock()
 	defer s.limiter.mu.Unlock()
-	if s.closed || pc.admitted.Load() && s.user == "" {
+	switch {
+	case s.closed || pc.admitted.Load() && s.user == "":
 		return true
+	case s.header.bytes > 0:
+	case s.user == "":
+		s.header = headerCharge{limit: &s.limiter.pendingHeaders, client: s.from}
+	default:
+		s.header = headerCharge{limit: &s.limiter.userHeaders, client: s.user}
 	}
-	if s.headerBytes == 0 {
-		s.headerClient = cmp.Or(s.user, AnonymousUser+s.from)
-	}
-	if !s.limiter.headers.Take(s.headerClient, n) {
+	if !s.header.limit.Take(s.header.client, n) {
 		return false
 	}
-	s.headerBytes += n
+	s.header.bytes += n
 	return true
 }
 
 // releaseHeaderLocked undoes chargeHeader. The caller holds s.limiter.mu.
 func (s *Slot) releaseHeaderLocked() {
-	if s.headerBytes > 0 {
-		s.limiter.headers.Release(s.headerClient, s.headerBytes)
-		s.headerBytes = 0
+	if s.header.bytes > 0 {
+		s.header.limit.Release(s.header.client, s.header.bytes)
+		s.header = headerCharge{}
 	}
 }
 
@@ -84,6 +73,7 @@ func (s *Slot) releaseHeaderLocked() {
 // it is large and its client has too many such requests. srv must serve HTTP/1 on a PreAuthLimiter's listener, and use
 // ConnContext.
 func LimitHeaders(srv *http.Server) {
+	srv.MaxHeaderValueCount = maxHeaderLines
 	srv.ConnState = func(c net.Conn, state http.ConnState) {
 		if pc, ok := c.(*pendingConn); ok && (state == http.StateNew || state == http.StateIdle) {
 			if pc.header.bytes.Swap(0) > freeHeaderBytes {
@@ -91,7 +81,6 @@ func LimitHeaders(srv *http.Server) {
 				pc.slot.releaseHeaderLocked()
 				pc.slot.limiter.mu.Unlock()
 			}
-			pc.header.lines.Store(0)
 			pc.header.counting.Store(true)
 		}
 	}

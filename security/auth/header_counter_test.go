@@ -25,7 +25,7 @@ func TestHeaderLinesAreLimited(t *testing.T) {
 	srv.Start()
 	defer srv.Close()
 	// The requests share a connection, and the lines of their bodies do not count.
-	for _, lines := range []int{0, 0, 400, 400, 5000} {
+	for _, lines := range []int{0, 0, 90, 90, 110, 5000} {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, srv.URL, strings.NewReader(strings.Repeat("\n", 50_000)))
 		if err != nil {
 			t.Fatal(err)
@@ -72,7 +72,7 @@ func TestLargeHeadersShareALimit(t *testing.T) {
 		}
 		return c
 	}
-	const large, tooMany = 500_000, 40 // the test server allows longer headers than MaxHeaderBytes
+	const large, tooMany = 250_000, 40 // the test server allows longer headers than MaxHeaderBytes
 	for i, c := 0, login("guest"); i < tooMany; i++ {
 		if !send(c, "guest", large, 0) {
 			t.Fatalf("request %d was refused, although the earlier ones have ended", i)
@@ -108,25 +108,27 @@ func TestRefusedHeaderStaysRefused(t *testing.T) {
 	defer pc.Close()
 	pc.header.counting.Store(true)
 	go client.Write(make([]byte, 4*freeHeaderBytes))
-	limiter.headers.Take("", sharedHeaderBytes)
+	limiter.pendingHeaders.Take("", sharedHeaderBytes)
 	for range 2 {
 		if _, err := pc.Read(make([]byte, 2*freeHeaderBytes)); !errors.Is(err, errTooManyLargeHeaders) {
 			t.Errorf("got %v, want a refusal", err)
 		}
-		limiter.headers.Release("", sharedHeaderBytes/2)
+		limiter.pendingHeaders.Release("", sharedHeaderBytes/2)
 	}
 }
 
-func TestShortHeaderLinesAreCharged(t *testing.T) {
-	f := func(data string, charged bool) {
-		t.Helper()
-		pc := &pendingConn{slot: &Slot{limiter: NewPreAuthLimiter(0)}}
+func TestAnonymousHeadersLeaveRoomForUsers(t *testing.T) {
+	limiter := NewPreAuthLimiter(0)
+	charge := func(from, user string) bool {
+		pc := &pendingConn{slot: &Slot{limiter: limiter, from: from, user: user}}
 		pc.header.counting.Store(true)
-		if !pc.chargeHeader([]byte(data)) || charged != (pc.slot.headerBytes > 0) {
-			t.Errorf("%.30q: %d bytes are charged", data, pc.slot.headerBytes)
+		return pc.chargeHeader(MaxHeaderBytes)
+	}
+	for address := range 20 {
+		for charge(fmt.Sprint(address), "") {
 		}
 	}
-	f(strings.Repeat("a: b\r\n", 20), false)
-	f(strings.Repeat("a: b\r\n", 490), true)
-	f("a: b\r\n\r\n"+strings.Repeat("1\n", 2000), false) // the lines of a body do not count
+	if !charge("0", "customer") {
+		t.Error("a user's request was refused")
+	}
 }

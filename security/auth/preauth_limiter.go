@@ -35,7 +35,8 @@ const (
 type PreAuthLimiter struct {
 	slots   int
 	perUser int // see connectionsPerUser
-	headers resource.SharedLimit // see sharedHeaderBytes
+	// The limits on the large headers of connections before and after their login. See sharedHeaderBytes.
+	pendingHeaders, userHeaders resource.SharedLimit
 
 	mu      sync.Mutex
 	pending list.List       // the *Slot of each unauthenticated connection, oldest first
@@ -56,9 +57,7 @@ type Slot struct {
 	active bool
 	user   string // the key under which limiter.byUser counts the connection, or ""
 	closed bool
-	// headerBytes is what the current request has taken from limiter.headers, under the key headerClient.
-	headerBytes  int64
-	headerClient string
+	header headerCharge
 }
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
@@ -68,8 +67,8 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 		slots = min(defaultSlots, fileBudget())
 	}
 	return &PreAuthLimiter{
-		slots: slots, perUser: connectionsPerUser(slots, resource.Process().Total), headers: resource.SharedLimit{Limit: sharedHeaderBytes},
-		from: map[string]*int{}, byUser: map[string]int{},
+		slots: slots, perUser: connectionsPerUser(slots, resource.Process().Total), from: map[string]*int{}, byUser: map[string]int{},
+		pendingHeaders: resource.SharedLimit{Limit: sharedHeaderBytes}, userHeaders: resource.SharedLimit{Limit: sharedHeaderBytes},
 	}
 }
 
@@ -201,10 +200,7 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 	if n > 0 && !pc.active.Swap(true) {
 		pc.slot.MarkActive()
 	}
-	if !pc.header.add(p[:n]) {
-		return 0, errTooManyHeaders
-	}
-	if !pc.chargeHeader(p[:n]) {
+	if !pc.chargeHeader(int64(n)) {
 		pc.header.refused.Store(true)
 		return 0, errTooManyLargeHeaders
 	}

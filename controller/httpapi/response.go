@@ -32,13 +32,27 @@ func WriteJSON(w http.ResponseWriter, status int, v any, log *slog.Logger) {
 	w.Write(body) // an error means that the client is gone
 }
 
-// WriteError sends err as JSON, with the status of an *api.Error or else 500.
-func WriteError(w http.ResponseWriter, err error) {
+// WriteError sends err as JSON, with the status of an *api.Error or else 500. It shortens a long message.
+func WriteError(w http.ResponseWriter, err error) { writeError(w, err, httpmemory.ShortenError) }
+
+// writeChargedError is like WriteError, but sends a long message in full if r can be charged for it. Validation
+// reports all errors of a request together.
+func writeChargedError(w http.ResponseWriter, r *http.Request, err error) {
+	const escapedBytes = len(`\u003c`)
+	writeError(w, err, func(message string) string {
+		if short := httpmemory.ShortenError(message); short == message || Reserve(r, escapedBytes*len(message)) != nil {
+			return short
+		}
+		return message
+	})
+}
+
+func writeError(w http.ResponseWriter, err error, limit func(message string) string) {
 	var e *api.Error
 	if !errors.As(err, &e) {
 		e = &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}
 	}
-	body, _ := json.Marshal(apierr.Error{Code: e.Code, Error: httpmemory.ShortenError(e.Message)}) // cannot fail for these types
+	body, _ := json.Marshal(apierr.Error{Code: e.Code, Error: limit(e.Message)}) // cannot fail for these types
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(e.Code)

@@ -202,7 +202,7 @@ func (srv *Server) handler(rt *Route) http.HandlerFunc {
 		}
 		v, err := srv.respond(rt, r)
 		if err != nil {
-			WriteError(w, err)
+			writeChargedError(w, r, err)
 			return
 		}
 		WriteJSON(w, http.StatusOK, v, srv.Log)

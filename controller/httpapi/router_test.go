@@ -118,3 +118,16 @@ func TestErrorsDoNotGrowWithRequests(t *testing.T) {
 		t.Errorf("status %d with %d bytes", w.Code, w.Body.Len())
 	}
 }
+
+func TestLongErrorIsCompleteIfItCanBeCharged(t *testing.T) {
+	message := strings.Repeat("a", 1<<20)
+	for poolBytes, wantComplete := range map[int64]bool{1 << 20: false, 64 << 20: true} {
+		srv := &Server{Memory: resource.NewPool(poolBytes)}
+		route := &Route{Method: http.MethodGet, Handle: func(*http.Request) (any, error) { return nil, api.Errorf(http.StatusBadRequest, "%s", message) }}
+		w := httptest.NewRecorder()
+		srv.chargeRequest(route, srv.handler(route)).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+		if w.Code != http.StatusBadRequest || strings.Contains(w.Body.String(), message) != wantComplete {
+			t.Errorf("a pool of %d bytes: status %d with %d bytes", poolBytes, w.Code, w.Body.Len())
+		}
+	}
+}

@@ -31,13 +31,14 @@ type Build struct {
 	// Urgent is for a build that holds up ingestion, ends within seconds, and does not outgrow Bytes. Other builds can
 	// take hours, so it does not wait for them. Instead, one urgent build at a time may exceed the budget.
 	Urgent bool
+	// TakesTurns is for a build that no writer waits for. It starts and awaits a statementTurn, regardless of Deadline.
+	TakesTurns bool
 }
 
 // buildBudget returns the bytes that background work may reserve together.
 func (p *Pool) buildBudget() int64 { return p.size / 4 * 3 }
 
 // RunBuild waits in FIFO order until b fits beside the other builds, takes its memory as Hold does, and calls work.
-// A large build also waits for the end of a statementTurn, regardless of b.Deadline.
 //
 // work calls grow, from one goroutine, with the total memory that it needs if that may exceed the prediction. grow does not
 // wait for other builds. If it fails, work must return an error, and RunBuild calls work again once more memory is free.
@@ -46,7 +47,7 @@ func (p *Pool) RunBuild(ctx context.Context, b Build, work func(grow func(bytes 
 		return work(func(int64) error { return nil })
 	}
 	for {
-		r := &buildReservation{pool: p, done: ctx.Done()}
+		r := &buildReservation{pool: p, done: ctx.Done(), takesTurns: b.TakesTurns}
 		err := r.run(ctx, b, work)
 		if err == nil || r.refused == 0 || ctx.Err() != nil {
 			return err
@@ -66,7 +67,9 @@ type buildReservation struct {
 	share    int64 // taken from the budget
 	refused  int64 // the size that grow could not provide, or 0
 	releases []func()
-	// largeSince is when the build began to hold more than a small build, or zero.
+
+	takesTurns bool
+	// largeSince is when a build that takes turns began to hold more than a small build, or zero.
 	largeSince time.Time
 }
 
@@ -123,7 +126,7 @@ func (r *buildReservation) admit(ctx context.Context, b Build) error {
 
 // hold raises the memory that the build has taken from the pool to n bytes.
 func (r *buildReservation) hold(n int64) {
-	if r.largeSince.IsZero() && r.shareOf(n) > 0 {
+	if r.takesTurns && r.largeSince.IsZero() && r.shareOf(n) > 0 {
 		r.pool.turn.await(r.done)
 		r.largeSince = time.Now()
 	}

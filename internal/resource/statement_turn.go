@@ -8,11 +8,11 @@ import (
 // maxStatementTurn limits how long large builds leave the pool to statements at a time.
 const maxStatementTurn = 10 * time.Second
 
-// statementTurn is a pause between large builds. The pool never cancels a build, and admits the next one as soon as
+// statementTurn is a pause between large builds with Build.TakesTurns. The pool never cancels a build, and admits the next one as soon as
 // another ends, so without pauses one owner's backlog would keep most of the pool from all users for as long as it lasts.
 //
-// A turn follows only a build that has displaced a statement, and is no longer than that build. Statements can
-// therefore at most halve the throughput of builds. It is safe for concurrent use.
+// A turn follows only a build that has displaced a statement, and is no longer than that build. Each attempt at a
+// build waits for at most one turn, so statements cannot starve builds. It is safe for concurrent use.
 type statementTurn struct {
 	mu          sync.Mutex
 	displacedAt time.Time // when builds last displaced a statement; see Pool.recordShortage

@@ -19,13 +19,13 @@ func TestBuildsTakeTurnsWithStatements(t *testing.T) {
 		statement int64 // the bytes that a user asks for twice a second
 		wantEnds  []int // the second at which each build ends
 	}{
-		"displaced":                   {Build{Bytes: 1200}, 0, time.Minute, 500, []int{60, 130, 200}},
-		"short builds":                {Build{Bytes: 1200}, 0, 2 * time.Second, 500, []int{2, 6, 10}},
-		"urgent builds":               {Build{Bytes: 5000, Urgent: true}, 0, 2 * time.Second, 500, []int{2, 6, 10}},
-		"builds that begin small":     {Build{Bytes: 10}, 1100, time.Minute, 500, []int{60, 130, 200}},
-		"statement that fits":         {Build{Bytes: 1200}, 0, time.Minute, 300, []int{60, 120, 180}},
-		"statement beyond the pool":   {Build{Bytes: 1200}, 0, time.Minute, 2000, []int{60, 120, 180}},
-		"statement beyond the builds": {Build{Bytes: 700}, 0, time.Minute, 1000, []int{60, 120, 180}},
+		"displaced":                   {Build{Bytes: 1200, TakesTurns: true}, 0, time.Minute, 500, []int{60, 130, 200}},
+		"short builds":                {Build{Bytes: 1200, TakesTurns: true}, 0, 2 * time.Second, 500, []int{2, 6, 10}},
+		"seals":                       {Build{Bytes: 1200, Urgent: true}, 0, 2 * time.Second, 500, []int{2, 4, 6}},
+		"builds that begin small":     {Build{Bytes: 10, TakesTurns: true}, 1100, time.Minute, 500, []int{60, 130, 200}},
+		"statement that fits":         {Build{Bytes: 1200, TakesTurns: true}, 0, time.Minute, 300, []int{60, 120, 180}},
+		"statement beyond the pool":   {Build{Bytes: 1200, TakesTurns: true}, 0, time.Minute, 2000, []int{60, 120, 180}},
+		"statement beyond the builds": {Build{Bytes: 700, TakesTurns: true}, 0, time.Minute, 1000, []int{60, 120, 180}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p, start := NewPool(1600), time.Now()
@@ -76,7 +76,7 @@ func TestEvictionByBuildStartsTurn(t *testing.T) {
 		if err := a.Reserve(500); err != nil {
 			t.Fatal(err)
 		}
-		_ = p.RunBuild(t.Context(), Build{Bytes: 1200}, func(func(int64) error) error {
+		_ = p.RunBuild(t.Context(), Build{Bytes: 1200, TakesTurns: true}, func(func(int64) error) error {
 			time.Sleep(time.Second)
 			return nil
 		})
@@ -84,13 +84,18 @@ func TestEvictionByBuildStartsTurn(t *testing.T) {
 			t.Error("the eviction was not attributed to the build")
 		}
 		for _, next := range []struct {
-			bytes    int64
+			build    Build
 			wantWait time.Duration
-		}{{100, 0}, {1200, time.Second}, {1200, 0}} {
+		}{
+			{Build{Bytes: 100, TakesTurns: true}, 0},
+			{Build{Bytes: 1200}, 0},
+			{Build{Bytes: 1200, TakesTurns: true}, time.Second},
+			{Build{Bytes: 1200, TakesTurns: true}, 0},
+		} {
 			start := time.Now()
-			_ = p.RunBuild(t.Context(), Build{Bytes: next.bytes}, func(func(int64) error) error { return nil })
+			_ = p.RunBuild(t.Context(), next.build, func(func(int64) error) error { return nil })
 			if waited := time.Since(start); waited != next.wantWait {
-				t.Errorf("a build of %d bytes waited for %v, want %v", next.bytes, waited, next.wantWait)
+				t.Errorf("%+v waited for %v, want %v", next.build, waited, next.wantWait)
 			}
 		}
 		if time.Sleep(maxStatementTurn); p.BuildsDisplaceStatements() {

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 func TestBuildThrottle(t *testing.T) {
@@ -29,5 +31,19 @@ func TestBuildThrottle(t *testing.T) {
 				t.Errorf("%s: the build took %v, want %v", c.name, took, c.want)
 			}
 		})
+	}
+}
+
+func TestSealThatDisplacesStatementsDoesNotYield(t *testing.T) {
+	s, _ := newServiceWithTables(t)
+	s.env.Memory = resource.NewPool(1600)
+	s.env.RunningLeaves.Add(1)
+	defer s.env.Memory.Hold(nil, 1200)()
+	throttle := s.newBuildThrottle()
+	if !throttle.shouldYield() {
+		t.Error("the seal does not yield to a query")
+	}
+	if s.env.Memory.OpenFor(t.Context(), "analyst", 0, nil).Reserve(500) == nil || throttle.shouldYield() {
+		t.Error("the seal yields although a statement lacks its memory")
 	}
 }

@@ -195,7 +195,7 @@ func (s *Service) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		err = footprint.Check(s.env.Memory)
 	}
 	if err == nil {
-		memory := resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(maxReindexMemoryWait), AwaitsRestart: true}
+		memory := resource.Build{Bytes: footprint.Bytes(), Deadline: time.Now().Add(maxReindexMemoryWait), AwaitsRestart: true, TakesTurns: true}
 		err = s.writeFile(ctx, s.derivedPath(seg.TableId, seg.Name), src, memory, build.Config{Table: def, StarTrees: trees})
 	}
 	if err != nil {

@@ -310,6 +310,6 @@ func TestRewriteKeepsWriteConflicts(t *testing.T) {
 	check(other.Exec(t.Context(), "ALTER TABLE t SET (buckets = 2)").Close())
 	c.run(`
 		UPDATE t SET v = v + 1; COMMIT => 40001
-		UPDATE t SET v = v + 1
-		SELECT sum(v) FROM t => 12`)
+		UPDATE t SET v = v + 1`)
+	c.await("SELECT sum(v) FROM t", "12") // has a notice while the stream's consumer is not current
 }

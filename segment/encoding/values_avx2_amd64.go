@@ -42,9 +42,14 @@ func matchUintsAVX2(dst *[blockWords]uint64, v *[BlockLen]uint64, lo, hi uint64)
 	for i := range dst {
 		var out uint64
 		part := (*[64]uint64)(v[i*64:])
-		for j := 0; j < 64; j += 4 {
-			x := load64((*[4]uint64)(part[j:])).Sub(least).BitsToInt64()
-			out = out>>4 | uint64(x.Greater(most).ToBits())<<60
+		// Unrolled, because at some code addresses, an iteration takes nine times as long on AMD's Zen 1.
+		for j := 0; j < 64; j += 16 {
+			values := (*[16]uint64)(part[j:])
+			a := load64((*[4]uint64)(values[0:])).Sub(least).BitsToInt64().Greater(most).ToBits()
+			b := load64((*[4]uint64)(values[4:])).Sub(least).BitsToInt64().Greater(most).ToBits()
+			c := load64((*[4]uint64)(values[8:])).Sub(least).BitsToInt64().Greater(most).ToBits()
+			d := load64((*[4]uint64)(values[12:])).Sub(least).BitsToInt64().Greater(most).ToBits()
+			out = out>>16 | uint64(a)<<48 | uint64(b)<<52 | uint64(c)<<56 | uint64(d)<<60
 		}
 		dst[i] = ^out
 	}

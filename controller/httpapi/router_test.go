@@ -97,7 +97,7 @@ func TestCanceledRequestReportsTheCause(t *testing.T) {
 	}
 }
 
-// A response stays in memory for as long as the client takes to read it, whoever has encoded it.
+// A response stays in memory until the client has read it, so the router must also charge one that its handler has encoded.
 func TestResponsesAreCharged(t *testing.T) {
 	text := strings.Repeat("a", 2<<20)
 	for _, response := range []any{text, json.RawMessage(`"` + text + `"`)} {

@@ -167,8 +167,16 @@ func (rp *replay) history(events []event) {
 	}
 }
 
+// within reports whether one of the ascending ranges in rows contains seq.
 func within(rows []Rows, seq uint64) bool {
-	return slices.ContainsFunc(rows, func(r Rows) bool { return r.From <= seq && seq < r.To })
+	for len(rows) > 1 {
+		if mid := len(rows) / 2; seq < rows[mid].From {
+			rows = rows[:mid]
+		} else {
+			rows = rows[mid:]
+		}
+	}
+	return len(rows) == 1 && rows[0].From <= seq && seq < rows[0].To
 }
 
 // emit adds c, an interval in which one event is in effect, to the result if it passes the query's

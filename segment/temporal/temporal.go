@@ -123,6 +123,20 @@ func (s Span) instant() bool { return s.From != math.MinInt64 && s.To-1 == s.Fro
 // Rows is the range [From, To) of sequence numbers (_seq).
 type Rows struct{ From, To uint64 }
 
+// RowsOf converts the list of the rows that are visible at a commit, after it has reserved the memory.
+// Each rollback can add a range to such a list, and a query can need a list for each rollback or commit.
+func RowsOf[R ~struct{ From, To uint64 }](list []R, reserve func(bytes int64) error) ([]Rows, error) {
+	const holderBytes = 100 // for the caller's entry, such as an Epoch, in a slice that grows
+	if err := reserve(holderBytes + offheap.BytesOf[Rows](len(list))); err != nil {
+		return nil, err
+	}
+	out := make([]Rows, len(list))
+	for i, r := range list {
+		out[i] = Rows(r)
+	}
+	return out, nil
+}
+
 // Epoch is a range of commits that only append rows. Each rollback starts a new epoch.
 type Epoch struct {
 	// Commit is the epoch's first commit, and Seen lists the rows visible at that commit.
@@ -205,17 +219,6 @@ type System struct {
 	// the commit ends only the affected part of the interval, so earlier versions appear split at
 	// boundaries that later commits introduced.
 	PerCommit bool
-}
-
-// Bytes returns the memory of the epochs. s may be nil.
-func (s *System) Bytes() (n int64) {
-	if s == nil {
-		return 0
-	}
-	for i := range s.Epochs {
-		n += offheap.BytesOf[Rows](cap(s.Epochs[i].Seen))
-	}
-	return n + offheap.BytesOf[Epoch](cap(s.Epochs))
 }
 
 // Extra is a computed system column.

@@ -4,6 +4,7 @@
 package expiry
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -58,15 +59,18 @@ func expiredInBucket(
 	ctx context.Context, st *clusterview.State, t *clusterview.Table, b clusterview.Bucket, h *pb.Horizon,
 	segs []segment.Segment, offHeap *offheap.Memory, reserve func(bytes int64) error,
 ) ([]*roaring.Bitmap, error) {
-	kept := []temporal.RetainedRange{retainedRange(b, h.Commit, math.MaxUint64, h.HasValid, h.Valid)}
-	for _, p := range h.Pins {
-		r := retainedRange(b, p.From, p.To, p.HasValid, p.Valid)
+	var kept []temporal.RetainedRange
+	recent := &pb.Pin{From: h.Commit, To: math.MaxUint64, HasValid: h.HasValid, Valid: h.Valid}
+	for _, p := range append([]*pb.Pin{recent}, h.Pins...) {
+		r, err := retainedRange(ctx, b, p, reserve)
+		if err != nil {
+			return nil, err
+		}
 		if p.Hold != 0 {
 			_, hold := clusterstate.ParseTagOrHold(st.Objects[p.Hold])
 			if hold == nil {
 				continue // the legal hold has been dropped, so it no longer retains rows
 			}
-			var err error
 			if err = restrictToHold(ctx, &r, t, hold, segs); err != nil {
 				return nil, err
 			}
@@ -87,31 +91,30 @@ func emptyBitmaps(n int) []*roaring.Bitmap {
 }
 
 // retainedRange describes the rows that expiry must keep so that bucket b can be queried as of any
-// commit in [from, to]. If hasValid is true, only valid times from valid onward must stay
+// commit in [p.From, p.To]. If p.HasValid is true, only valid times from p.Valid onward must stay
 // queryable.
-func retainedRange(b clusterview.Bucket, from, to uint64, hasValid bool, valid int64) temporal.RetainedRange {
-	rr := temporal.RetainedRange{States: [][]temporal.Rows{rows(b.VisibleAt(from))}, Valid: temporal.Always}
-	rr.Written = temporal.Rows{From: b.RowsAt(from), To: b.RowsAt(to)}
-	if to == math.MaxUint64 {
+func retainedRange(ctx context.Context, b clusterview.Bucket, p *pb.Pin, reserve func(bytes int64) error) (temporal.RetainedRange, error) {
+	rr := temporal.RetainedRange{Written: temporal.Rows{From: b.RowsAt(p.From), To: b.RowsAt(p.To)}, Valid: temporal.Always}
+	if p.To == math.MaxUint64 {
 		rr.Written.To = math.MaxInt64
 	}
+	if p.HasValid {
+		rr.Valid.From = p.Valid
+	}
+	commits := []uint64{p.From}
 	for _, r := range b.Rollbacks() {
-		if from < r.Commit && r.Commit <= to {
-			rr.States = append(rr.States, rows(b.VisibleAt(r.To)))
+		if p.From < r.Commit && r.Commit <= p.To {
+			commits = append(commits, r.To)
 		}
 	}
-	if hasValid {
-		rr.Valid.From = valid
+	for _, commit := range commits {
+		state, err := temporal.RowsOf(b.VisibleAt(commit), reserve)
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return rr, err
+		}
+		rr.States = append(rr.States, state)
 	}
-	return rr
-}
-
-func rows(list []clusterview.SeqRange) []temporal.Rows {
-	out := make([]temporal.Rows, len(list))
-	for i, r := range list {
-		out[i] = temporal.Rows(r)
-	}
-	return out
+	return rr, nil
 }
 
 // restrictToHold narrows r to the keys and valid time of a legal hold.

@@ -1,7 +1,6 @@
 package visibility
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -190,9 +189,7 @@ func (f *temporalFilter) newRead(in Scan, table *clusterview.Table) (*temporalRe
 			continue
 		}
 		b := &bucketRead{Bucket: bucket, query: q, events: byBucket[bucket.ID]}
-		f.setSystemTime(&b.query, bucket, asked.System, asked.Base)
-		// Each bucket has an epoch for each TRUNCATE of the table.
-		if err := cmp.Or(in.Eval.Canceled(), q.Reserve(b.query.System.Bytes())); err != nil {
+		if err := b.setSystemTime(asked.System, asked.Base); err != nil {
 			return nil, nil, err
 		}
 		if slices.ContainsFunc(b.events, isUncommitted) {
@@ -248,11 +245,16 @@ func (r *temporalRead) restrictKeys(bound *plan.Leaf) error {
 // restrictToChanges limits the query to the keys that differ between the two commits of sys.
 func (b *bucketRead) restrictToChanges(sys plan.TimeSpan) error {
 	q := &b.query
+	other, err := b.visibleAt(uint64(sys.To - 1))
+	if err != nil {
+		return err
+	}
 	first := q.Seen
 	if sys.Changes {
-		first = rowsOf(b.VisibleAt(uint64(sys.From)))
+		if first, err = b.visibleAt(uint64(sys.From)); err != nil {
+			return err
+		}
 	}
-	other := rowsOf(b.VisibleAt(uint64(sys.To - 1)))
 	changed, parts, err := b.index.Changed(b.events, q, first, other)
 	if err != nil {
 		return err
@@ -351,34 +353,43 @@ func (f *temporalFilter) expirableRows(ctx *fn.Context, leaf *plan.Leaf, t *clus
 	return &out, seen, nil
 }
 
-// setSystemTime translates r, a single commit or a range of commits, into the rows of bucket b that
-// q may see. base is the oldest commit whose history is retained.
-func (f *temporalFilter) setSystemTime(q *temporal.Query, b clusterview.Bucket, r plan.TimeSpan, base uint64) {
+// setSystemTime translates r, a single commit or a range of commits, into the rows that the query
+// may see. base is the oldest commit whose history is retained.
+func (b *bucketRead) setSystemTime(r plan.TimeSpan, base uint64) (err error) {
+	q := &b.query
 	if r.AsOf {
-		q.Seen = rowsOf(b.VisibleAt(uint64(r.From)))
-		return
+		q.Seen, err = b.visibleAt(uint64(r.From))
+		return err
 	}
 	sys := &temporal.System{From: uint64(r.From), To: uint64(r.To), Shadowed: r.Shadowed, Changes: r.Changes, PerCommit: r.PerCommit}
 	first := temporal.Epoch{Commit: base}
 	if base > 0 {
-		first.Next, first.Seen = b.RowsAt(base), rowsOf(b.VisibleAt(base))
+		first.Next = b.RowsAt(base)
+		if first.Seen, err = b.visibleAt(base); err != nil {
+			return err
+		}
 	}
 	sys.Epochs = []temporal.Epoch{first}
 	for _, back := range b.Rollbacks() {
 		if base < back.Commit && back.Commit < sys.To {
-			sys.Epochs = append(sys.Epochs, temporal.Epoch{Commit: back.Commit, Next: back.FirstSeq, Seen: rowsOf(b.VisibleAt(back.Commit))})
+			seen, err := b.visibleAt(back.Commit)
+			if err != nil {
+				return err
+			}
+			sys.Epochs = append(sys.Epochs, temporal.Epoch{Commit: back.Commit, Next: back.FirstSeq, Seen: seen})
 		}
 	}
 	q.System = sys
 	q.Seen = []temporal.Rows{{To: b.RowsAt(sys.To - 1)}}
+	return nil
 }
 
-func rowsOf(list []clusterview.SeqRange) []temporal.Rows {
-	out := make([]temporal.Rows, len(list))
-	for i, r := range list {
-		out[i] = temporal.Rows(r)
+// visibleAt returns the rows that are visible at a commit, and charges the query for the list.
+func (b *bucketRead) visibleAt(commit uint64) ([]temporal.Rows, error) {
+	if err := b.query.Canceled(); err != nil {
+		return nil, err
 	}
-	return out
+	return temporal.RowsOf(b.VisibleAt(commit), b.query.Reserve)
 }
 
 // awaitCommits waits until the view includes the commits and the layout that a leaf reads.

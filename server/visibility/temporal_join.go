@@ -265,7 +265,9 @@ func (r *temporalRead) lookUp(i int, keys []*column.Vector, x asOfJoin) (*plan.L
 			if p.Index != nil {
 				when = reduce.Take(when, p.Index)
 			}
-			p.Seen, p.Of = visibleAtTimes(r.st, b.Bucket, when.Cols[0], p.N, uint64(sys.To-1))
+			if p.Seen, p.Of, err = b.visibleAtTimes(r.st, when.Cols[0], p.N, uint64(sys.To-1)); err != nil {
+				return err
+			}
 		}
 		if b.visible, ok, err = b.index.LookUp(b.events, &q, p); err == nil && !ok {
 			return errNoLookup
@@ -310,16 +312,16 @@ func joinByRowNumber(leaf *plan.Leaf, i int, conds []plan.Expr) *plan.Leaf {
 // visibleAtTimes determines which rows of the bucket are visible at each of the n system times in
 // when, which are commit numbers or timestamps. seen holds lists of sequence number ranges, and the
 // list for the i-th time is seen[of[i]]. Commits after last are ignored.
-func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32) {
+func (b *bucketRead) visibleAtTimes(st *clusterview.State, when *column.Vector, n int, last uint64) (seen [][]temporal.Rows, of []uint32, err error) {
 	// The commits that change visibility and their times, both ascending.
 	var commits []uint64
 	var micros []int64
-	for c := range bucket.CommitRows(0) {
+	for c := range b.CommitRows(0) {
 		commits, micros = append(commits, c.Number), append(micros, c.Micros)
 	}
-	for _, back := range bucket.Rollbacks() {
+	for _, back := range b.Rollbacks() {
 		if i, found := slices.BinarySearch(commits, back.Commit); !found {
-			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, bucket.SystemMicros(st, back.Commit))
+			commits, micros = slices.Insert(commits, i, back.Commit), slices.Insert(micros, i, b.SystemMicros(st, back.Commit))
 		}
 	}
 	most := countAtMost(commits, last)
@@ -338,8 +340,11 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 		}
 		if at > 0 && known[at] == 0 {
 			known[at] = uint32(len(seen))
-			rows := rowsOf(bucket.VisibleAt(commits[at-1]))
-			if len(rows) > 0 && rows[0].From == bucket.ID.FirstSeq() {
+			rows, err := b.visibleAt(commits[at-1])
+			if err != nil {
+				return nil, nil, err
+			}
+			if len(rows) > 0 && rows[0].From == b.ID.FirstSeq() {
 				// The bucket has no earlier rows, so 0 is an equivalent lower bound, and one that
 				// the key lookup does not have to test.
 				rows[0].From = 0
@@ -348,7 +353,7 @@ func visibleAtTimes(st *clusterview.State, bucket clusterview.Bucket, when *colu
 		}
 		of[i] = known[at]
 	}
-	return seen, of
+	return seen, of, nil
 }
 
 // countAtMost returns the number of elements of an ascending list that are at most x.

@@ -118,8 +118,8 @@ func New(cfg Config) *Handler {
 	h.mux.HandleFunc("DELETE /query/{id}", h.cancel)
 	h.mux.HandleFunc("GET /responseStore/{id}/results", h.withMemory(h.withStored(h.getStoredPage)))
 	for _, end := range []string{"", "/{$}"} { // Pinot's Java client adds a trailing slash
-		h.mux.HandleFunc("GET /responseStore"+end, h.listStored)
-		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.withStored(h.getStoredMetadata))
+		h.mux.HandleFunc("GET /responseStore"+end, h.withMemory(h.listStored))
+		h.mux.HandleFunc("GET /responseStore/{id}"+end, h.withMemory(h.withStored(h.getStoredMetadata)))
 		h.mux.HandleFunc("DELETE /responseStore/{id}"+end, h.withStored(h.deleteStored))
 	}
 	return h
@@ -351,6 +351,18 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	enc.Encode(v)
+}
+
+// writeCharged sends v, which contains the given number of bytes of users' text, with status 200. It first
+// charges the request for the encoding, and responds with an error if that does not fit.
+func writeCharged(w http.ResponseWriter, r *http.Request, v any, textBytes int) {
+	// An escape takes up to six bytes, in a buffer that doubles and that stays until the client has read it.
+	const bytesPerCharacter = 12
+	if err := httpmemory.Of(r.Context()).Account().Reserve(bytesPerCharacter * int64(textBytes)); err != nil {
+		httpError(w, statusOf(err), errorText(err))
+		return
+	}
+	writeJSON(w, http.StatusOK, v)
 }
 
 func httpError(w http.ResponseWriter, status int, text string) {

@@ -297,8 +297,8 @@ func (h *Handler) getStoredPage(w http.ResponseWriter, r *http.Request, sr *stor
 	h.write(w, resp)
 }
 
-func (h *Handler) getStoredMetadata(w http.ResponseWriter, _ *http.Request, sr *storedResponse) {
-	writeJSON(w, http.StatusOK, &sr.resp)
+func (h *Handler) getStoredMetadata(w http.ResponseWriter, r *http.Request, sr *storedResponse) {
+	writeCharged(w, r, &sr.resp, textBytes(&sr.resp))
 }
 
 func (h *Handler) deleteStored(w http.ResponseWriter, _ *http.Request, sr *storedResponse) {
@@ -307,7 +307,23 @@ func (h *Handler) deleteStored(w http.ResponseWriter, _ *http.Request, sr *store
 }
 
 func (h *Handler) listStored(w http.ResponseWriter, r *http.Request) {
-	writeJSON(w, http.StatusOK, h.store.list(h.ownerFilter(r)))
+	list := h.store.list(h.ownerFilter(r))
+	writeCharged(w, r, list, textBytes(list...))
+}
+
+// textBytes estimates the size of the metadata of stored results, for writeCharged.
+func textBytes(list ...*response) (n int) {
+	const fixedBytes = 200 // the other fields take about 1 kB, but need no escapes
+	for _, resp := range list {
+		n += fixedBytes
+		for _, text := range resp.Warnings {
+			n += len(text)
+		}
+		for _, e := range resp.Exceptions {
+			n += len(e.Message)
+		}
+	}
+	return n
 }
 
 // newPeerClient returns the client for other brokers.

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"strconv"
@@ -83,6 +84,14 @@ func TestStoredResults(t *testing.T) {
 	if _, raw := call(own, "GET", "/responseStore", nil); !strings.Contains(string(raw), first.RequestID) {
 		t.Errorf("list: %s", raw)
 	}
+	short := newHandler(t, testengine.New(t), func(c *Config) { c.Memory = resource.NewPool(64) })
+	short.store.stored = maps.Clone(own.store.stored)
+	for _, path := range []string{"/responseStore", "/responseStore/" + first.RequestID} {
+		if status, raw := call(short, "GET", path, nil); !strings.Contains(string(raw), "out of memory") {
+			t.Errorf("%s is not charged: status %d, %s", path, status, raw)
+		}
+	}
+	short.store.stored = nil
 	if status, _ := getPage(t, other, "DELETE", "/responseStore/"+first.RequestID, ""); status != http.StatusOK {
 		t.Errorf("delete: status %d", status)
 	}

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/internal/httpmemory"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -19,13 +18,7 @@ func (h *Handler) list(w http.ResponseWriter, r *http.Request) {
 			size += len(q.SQL)
 		}
 	}
-	// An escape takes up to six bytes, in a buffer that doubles and that stays until the client has read it.
-	const bytesPerCharacter = 12
-	if err := httpmemory.Of(r.Context()).Account().Reserve(bytesPerCharacter * int64(size)); err != nil {
-		httpError(w, statusOf(err), errorText(err))
-		return
-	}
-	writeJSON(w, http.StatusOK, out)
+	writeCharged(w, r, out, size)
 }
 
 // owner returns the user whose statements a non-administrator may list and cancel. For an API token

@@ -20,5 +20,8 @@ contents:
   - {src: deploy/systemd/*.service, dst: /usr/lib/systemd/system/, file_info: {mode: 0644}}
   - {src: deploy/packages/standalone.yaml, dst: /etc/alluvium/standalone.yaml, type: config|noreplace, file_info: {mode: 0644}}
   - {src: deploy/packages/secrets.env, dst: /etc/alluvium/secrets.env, type: config|noreplace, file_info: {mode: 0600}}
-  - {src: deploy/README.md, dst: /usr/share/doc/alluvium/README.md, file_info: {mode: 0644}}
+  # The documentation keeps the layout of the repository, so that its relative links work.
+  - {src: deploy/README.md, dst: /usr/share/doc/alluvium/deploy/README.md, file_info: {mode: 0644}}
+  - {src: deploy/autoscaling/README.md, dst: /usr/share/doc/alluvium/deploy/autoscaling/README.md, file_info: {mode: 0644}}
+  - {src: docs, dst: /usr/share/doc/alluvium/docs, file_info: {mode: 0644}}
   - {src: LICENSE, dst: /usr/share/doc/alluvium/LICENSE, file_info: {mode: 0644}}

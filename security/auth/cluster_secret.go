@@ -57,7 +57,7 @@ func ServerOptions(secret string) []grpc.ServerOption {
 			}
 			if p, ok := peer.FromContext(ctx); ok {
 				if g, ok := p.AuthInfo.(pendingConnInfo); ok {
-					g.admit("")
+					g.admit(connectionOwner{})
 				}
 			}
 			return ctx, nil

@@ -21,7 +21,7 @@ func TestLargeFirstCallIsNotCutOff(t *testing.T) {
 		if _, err := pc.Read(make([]byte, 2*maxUnauthenticatedBytes)); err != nil {
 			t.Fatal(err)
 		}
-		pc.admit("") // the server has parsed the header
+		pc.admit(connectionOwner{}) // the server has parsed the header
 	}
 }
 

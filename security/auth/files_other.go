@@ -2,4 +2,4 @@
 
 package auth
 
-func fileBudget() int { return defaultSlots }
+func maxOpenFiles() int64 { return assumedOpenFiles }

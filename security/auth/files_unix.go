@@ -4,11 +4,11 @@ package auth
 
 import "golang.org/x/sys/unix"
 
-// fileBudget returns how many file descriptors one listener's PreAuthLimiter may use.
-func fileBudget() int {
+// maxOpenFiles returns the process's limit on file descriptors, within a plausible range.
+func maxOpenFiles() int64 {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
-		return defaultSlots
+		return assumedOpenFiles
 	}
-	return int(min(max(limit.Cur/16, 16), defaultSlots))
+	return int64(min(max(limit.Cur, 256), 1<<30))
 }

@@ -18,9 +18,8 @@ const (
 	PreAuthTimeout = 10 * time.Second
 	// defaultSlots is the default limit on unauthenticated connections.
 	defaultSlots = 500
-	// memoryPerConnection is how much memory the process must have for each connection that a user may open to a
-	// listener. A connection with a request in progress takes about 100 KiB, which is not charged.
-	memoryPerConnection = 2 << 20
+	// assumedOpenFiles stands in for an unknown limit on file descriptors.
+	assumedOpenFiles = 1 << 16
 	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
 	MaxHeaderBytes = 64 << 10
 )
@@ -33,15 +32,14 @@ const (
 // Its Listener also limits the authenticated connections of each user, and throttles them while the process
 // is overloaded.
 type PreAuthLimiter struct {
-	slots   int
-	perUser int // see connectionsPerUser
+	slots int
 	// The limits on the large headers of connections before and after their login. See sharedHeaderBytes.
 	pendingHeaders, userHeaders resource.SharedLimit
 
 	mu      sync.Mutex
-	pending list.List       // the *Slot of each unauthenticated connection, oldest first
-	from    map[string]*int // number of unauthenticated connections per client address
-	byUser  map[string]int  // number of authenticated connections, except those of administrators
+	pending list.List        // the *Slot of each unauthenticated connection, oldest first
+	from    map[string]*int  // number of unauthenticated connections per client address
+	users   connectionCounts // authenticated connections, except those of administrators
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
@@ -55,7 +53,7 @@ type Slot struct {
 	at     *list.Element // position in limiter.pending; nil once the slot is released
 	peers  *int          // the counter in limiter.from for this client's address
 	active bool
-	user   string // the key under which limiter.byUser counts the connection, or ""
+	owner  connectionOwner // for whom limiter.users counts the connection, if for anyone
 	closed bool
 	header headerCharge
 }
@@ -63,18 +61,14 @@ type Slot struct {
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
 // up to 500.
 func NewPreAuthLimiter(slots int) *PreAuthLimiter {
+	files := maxOpenFiles()
 	if slots == 0 {
-		slots = min(defaultSlots, fileBudget())
+		slots = int(min(files/16, defaultSlots))
 	}
 	return &PreAuthLimiter{
-		slots: slots, perUser: connectionsPerUser(slots, resource.Process().Total), from: map[string]*int{}, byUser: map[string]int{},
+		slots: slots, from: map[string]*int{}, users: newConnectionCounts(resource.Process().Total, files),
 		pendingHeaders: resource.SharedLimit{Limit: sharedHeaderBytes}, userHeaders: resource.SharedLimit{Limit: sharedHeaderBytes},
 	}
-}
-
-// connectionsPerUser returns the limit on a user's authenticated connections in a process with memoryBytes.
-func connectionsPerUser(slots int, memoryBytes int64) int {
-	return int(min(2*int64(slots), memoryBytes/memoryPerConnection))
 }
 
 // Acquire assigns c a slot. The caller must release it when closing c.
@@ -233,33 +227,30 @@ func (pc *pendingConn) Close() error {
 	l.mu.Lock()
 	s.releaseLocked()
 	s.releaseHeaderLocked()
-	if s.user != "" {
-		if l.byUser[s.user]--; l.byUser[s.user] == 0 {
-			delete(l.byUser, s.user)
-		}
+	if s.owner.user != "" {
+		l.users.release(s.owner)
 	}
-	s.user, s.closed = "", true
+	s.owner, s.closed = connectionOwner{}, true
 	l.mu.Unlock()
 	pc.throttle.setDeadline(time.Now())
 	return pc.Conn.Close()
 }
 
 // admit counts the connection against the user of its first login, and releases its slot. It returns
-// false if that user has too many connections. The user "" has no limit.
-func (pc *pendingConn) admit(user string) bool {
-	pc.throttle.setUser(user)
+// false if that user has too many connections.
+func (pc *pendingConn) admit(owner connectionOwner) bool {
+	pc.throttle.setUser(owner.user)
 	if pc.admitted.Load() {
 		return true
 	}
 	s, l := pc.slot, pc.slot.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if user != "" && !s.closed && s.user == "" {
-		if l.byUser[user] >= l.perUser {
+	if owner.user != "" && !s.closed && s.owner.user == "" {
+		if !l.users.take(owner) {
 			return false
 		}
-		l.byUser[user]++
-		s.user = user
+		s.owner = owner
 	}
 	s.releaseLocked()
 	pc.admitted.Store(true)
@@ -291,11 +282,11 @@ func CloseUnauthenticated(next http.Handler) http.Handler {
 // has too many connections.
 func admitConn(w http.ResponseWriter, r *http.Request, login *Login) bool {
 	if pc, ok := r.Context().Value(pendingConnKey{}).(*pendingConn); ok {
-		user := login.Principal.User
-		if login.Admin {
-			user = ""
+		var owner connectionOwner
+		if !login.Admin {
+			owner = connectionOwner{user: login.Principal.User, role: login.Principal.SigningRole()}
 		}
-		if !pc.admit(user) {
+		if !pc.admit(owner) {
 			return false
 		}
 		w.Header().Del("Connection")

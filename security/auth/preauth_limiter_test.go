@@ -129,12 +129,13 @@ func TestPreAuthLimiterOverHTTP(t *testing.T) {
 
 func TestConnectionsPerUser(t *testing.T) {
 	limiter := NewPreAuthLimiter(1)
+	limiter.users.limit = 4
 	f := func(user string, want bool) net.Conn {
 		t.Helper()
 		c, _ := net.Pipe()
 		pc := &pendingConn{Conn: c, slot: limiter.Acquire(c), throttle: newConnThrottle()}
 		t.Cleanup(func() { pc.Close() })
-		if got := pc.admit(user); got != want {
+		if got := pc.admit(connectionOwner{user: user}); got != want {
 			t.Errorf("%s is admitted: %v", user, got)
 		}
 		return pc
@@ -147,13 +148,5 @@ func TestConnectionsPerUser(t *testing.T) {
 	f("ann", true)
 	for range 3 {
 		f("", true)
-	}
-}
-
-func TestConnectionsPerUserFollowMemory(t *testing.T) {
-	for memory, want := range map[int64]int{820 << 20: 410, 64 << 30: 1000} {
-		if got := connectionsPerUser(defaultSlots, memory); got != want {
-			t.Errorf("%d MiB: %d connections, want %d", memory>>20, got, want)
-		}
 	}
 }

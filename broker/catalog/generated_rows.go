@@ -20,8 +20,8 @@ func generate(ctx *fn.Context, d *relationDef, build batchIterator) (rows *colum
 		return build()
 	}
 	// Each relation has its own slots, because some relations wait for other nodes.
-	key := fmt.Sprintf("%p %d %s", ctx.Memory.Pool(), d.OID, ctx.Memory.User())
-	canceled := generateSlots.Run(ctx, key, func() {
+	scope := fmt.Sprintf("%p %d", ctx.Memory.Pool(), d.OID)
+	canceled := generateSlots.RunIn(ctx, scope, ctx.Memory.User(), func() {
 		if rows, err = build(); rows != nil && err == nil {
 			rows, err = chargeRows(ctx.Memory, rows)
 		}

@@ -13,13 +13,15 @@ import (
 // wait in FIFO order. It is safe for concurrent use, and nil admits everything.
 //
 // A statement keeps its slot for as long as its client takes to read the rows, so one user could hold
-// all slots. A user with few running statements therefore takes a spare slot instead of waiting.
+// all slots. A user with few running statements therefore takes a spare slot instead of waiting. The subjects
+// of one application leave some spare slots to other users.
 type AdmissionQueue struct {
-	mu     sync.Mutex
-	all    queue
-	spare  int               // spare slots in use; there are as many as ordinary slots
-	byUser map[string]int    // statements that have an ordinary or a spare slot
-	lanes  map[string]*queue // only those with running or waiting statements
+	mu                 sync.Mutex
+	all                queue
+	spare              int               // spare slots in use; there are as many as ordinary slots
+	byUser             map[string]int    // statements that have an ordinary or a spare slot
+	spareByApplication map[string]int    // the part of spare that the subjects of each application use
+	lanes              map[string]*queue // only those with running or waiting statements
 }
 
 // queue is a FIFO semaphore.
@@ -50,7 +52,7 @@ const (
 
 // NewAdmissionQueue returns an empty queue.
 func NewAdmissionQueue() *AdmissionQueue {
-	return &AdmissionQueue{lanes: map[string]*queue{}, byUser: map[string]int{}}
+	return &AdmissionQueue{lanes: map[string]*queue{}, byUser: map[string]int{}, spareByApplication: map[string]int{}}
 }
 
 // Enter blocks until a user's statement may run. lane may be nil. The caller must call leave exactly once.
@@ -194,7 +196,15 @@ func (aq *AdmissionQueue) leave(q *queue, t *ticket) {
 
 // hasSpareSlot reports whether a statement of the user may take a spare slot of q. The caller holds mu.
 func (aq *AdmissionQueue) hasSpareSlot(q *queue, user string) bool {
-	return q == &aq.all && aq.byUser[user] < fewStatements && aq.spare < slotsPerCore*Cores()
+	if q != &aq.all || aq.byUser[user] >= fewStatements {
+		return false
+	}
+	slots := slotsPerCore * Cores()
+	if app := application(user); app != "" {
+		own := aq.spareByApplication[app]
+		return int64(own) < FairShare(int64(slots), int64(aq.spare-own))
+	}
+	return aq.spare < slots
 }
 
 // wake gives a waiting statement its slot. The caller holds mu.
@@ -207,6 +217,11 @@ func (aq *AdmissionQueue) wake(q *queue, t *ticket) {
 func (aq *AdmissionQueue) count(q *queue, t *ticket, n int) {
 	if t.spare {
 		aq.spare += n
+		if app := application(t.user); app != "" {
+			if aq.spareByApplication[app] += n; aq.spareByApplication[app] == 0 {
+				delete(aq.spareByApplication, app)
+			}
+		}
 	} else {
 		q.running += n
 	}

@@ -3,6 +3,7 @@ package resource
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -165,6 +166,38 @@ func TestWaitingStatementGetsItsUsersSpareSlot(t *testing.T) {
 		done.Wait()
 		if aq.all.running+aq.spare+len(aq.byUser) != 0 {
 			t.Errorf("left over: %d slots, %d spare slots, users %v", aq.all.running, aq.spare, aq.byUser)
+		}
+	})
+}
+
+func TestApplicationLeavesSpareSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		aq := NewAdmissionQueue()
+		var done sync.WaitGroup
+		for i := range 3 * slotsPerCore * Cores() {
+			done.Go(func() {
+				leave, err := aq.EnterCustomer(t.Context(), "app:partner:"+strconv.Itoa(i), nil)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				time.Sleep(time.Hour)
+				leave()
+			})
+		}
+		synctest.Wait()
+		for _, user := range []string{"ann", "app:other:1"} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			if leave, err := aq.Enter(ctx, user, nil); err != nil {
+				t.Errorf("%s: %v", user, err)
+			} else {
+				leave()
+			}
+			cancel()
+		}
+		done.Wait()
+		if len(aq.spareByApplication) != 0 {
+			t.Errorf("left over: %v", aq.spareByApplication)
 		}
 	})
 }

@@ -12,14 +12,17 @@ import (
 
 // KeyedSlots is a semaphore for each key, which is usually a user's name. It limits work that can be neither interrupted
 // nor throttled, such as a pass of the SQL parser. Each key has one slot per core, so its requests cannot pile up as
-// runnable goroutines. It is safe for concurrent use, and the zero value is ready to use.
+// runnable goroutines. The subjects of an application together have two per core, so that one subject cannot take them all.
+// It is safe for concurrent use, and the zero value is ready to use.
 type KeyedSlots struct {
-	// PerKey, if not 0, replaces the number of slots of each key.
+	// PerKey, if not 0, replaces the number of slots of each key. Applications then have no limit of their own.
 	PerKey int
 
 	mu    sync.Mutex // guards byKey and slotSet.callers
-	byKey map[string]*slotSet
+	byKey map[slotKey]*slotSet
 }
+
+type slotKey struct{ scope, key string }
 
 type slotSet struct {
 	taken   *semaphore.Weighted
@@ -29,7 +32,12 @@ type slotSet struct {
 // Run waits for one of the key's slots and calls work, which must not call Run. If ctx ends first, Run
 // returns its cause instead.
 func (s *KeyedSlots) Run(ctx context.Context, key string, work func()) error {
-	release, err := s.Acquire(ctx, key, 1)
+	return s.RunIn(ctx, "", key, work)
+}
+
+// RunIn is like Run, but each scope has slots of its own for every key.
+func (s *KeyedSlots) RunIn(ctx context.Context, scope, key string, work func()) error {
+	release, err := s.acquireIn(ctx, scope, key, 1)
 	if err != nil {
 		return err
 	}
@@ -41,30 +49,51 @@ func (s *KeyedSlots) Run(ctx context.Context, key string, work func()) error {
 // Acquire waits in FIFO order for n of the key's slots, or for all of them if there are fewer. The caller must call
 // release, and may do so repeatedly. If ctx ends first, Acquire returns its cause.
 func (s *KeyedSlots) Acquire(ctx context.Context, key string, n int) (release func(), err error) {
-	slots := s.count(key, 1)
-	weight := int64(min(n, s.size()))
-	if slots.taken.Acquire(ctx, weight) != nil {
-		s.count(key, -1)
+	return s.acquireIn(ctx, "", key, n)
+}
+
+func (s *KeyedSlots) acquireIn(ctx context.Context, scope, key string, n int) (release func(), err error) {
+	size := cmp.Or(s.PerKey, Cores())
+	n = min(n, size)
+	releaseOwn, err := s.acquire(ctx, slotKey{scope, key}, n, size)
+	app := application(key)
+	if err != nil || app == "" || s.PerKey != 0 {
+		return releaseOwn, err
+	}
+	releaseShared, err := s.acquire(ctx, slotKey{scope, app}, n, 2*size)
+	if err != nil {
+		releaseOwn()
+		return nil, err
+	}
+	return func() {
+		releaseShared()
+		releaseOwn()
+	}, nil
+}
+
+// acquire waits for n slots of a key that has size slots.
+func (s *KeyedSlots) acquire(ctx context.Context, key slotKey, n, size int) (release func(), err error) {
+	slots := s.count(key, 1, size)
+	if slots.taken.Acquire(ctx, int64(n)) != nil {
+		s.count(key, -1, size)
 		return nil, context.Cause(ctx)
 	}
 	return sync.OnceFunc(func() {
-		slots.taken.Release(weight)
-		s.count(key, -1)
+		slots.taken.Release(int64(n))
+		s.count(key, -1, size)
 	}), nil
 }
 
-func (s *KeyedSlots) size() int { return cmp.Or(s.PerKey, Cores()) }
-
 // count adds n callers to a key's slots, which exist only while they have any.
-func (s *KeyedSlots) count(key string, n int) *slotSet {
+func (s *KeyedSlots) count(key slotKey, n, size int) *slotSet {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	slots := s.byKey[key]
 	if slots == nil {
 		if s.byKey == nil {
-			s.byKey = map[string]*slotSet{}
+			s.byKey = map[slotKey]*slotSet{}
 		}
-		slots = &slotSet{taken: semaphore.NewWeighted(int64(s.size()))}
+		slots = &slotSet{taken: semaphore.NewWeighted(int64(size))}
 		s.byKey[key] = slots
 	}
 	if slots.callers += n; slots.callers == 0 {

@@ -34,6 +34,32 @@ func TestKeyedSlots(t *testing.T) {
 	})
 }
 
+func TestSubjectsShareSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var slots KeyedSlots
+		acquire := func(user string, want error) func() {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			release, err := slots.Acquire(ctx, user, Cores())
+			if !errors.Is(err, want) {
+				t.Fatalf("%s: error %v, want %v", user, err, want)
+			}
+			return release
+		}
+		first, second := acquire("app:partner:1", nil), acquire("app:partner:a:b", nil)
+		acquire("app:partner:3", context.DeadlineExceeded)
+		acquire("app:other:1", nil)()
+		acquire("partner", nil)()
+		first()
+		acquire("app:partner:3", nil)()
+		second()
+		if len(slots.byKey) > 0 {
+			t.Errorf("idle users have slots: %v", slots.byKey)
+		}
+	})
+}
+
 func TestAcquireSeveralSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		slots := KeyedSlots{PerKey: 10}

@@ -14,12 +14,11 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 const (
-	// applicationPrefix starts the user name of an application token, which is app:ROLE:SUBJECT. A role's
-	// name has no colon, so no subject yields a user of another role or login method.
-	applicationPrefix = "app:"
 	// audience identifies the cluster in the optional claim "aud".
 	audience = "alluvium"
 	// clockSkew is how far an application's clock may be ahead.
@@ -147,7 +146,7 @@ func (g *Gate) verifyApplicationToken(token string) (*Login, error) {
 		return nil, Rejectf("the token's claims are invalid: %v", err)
 	}
 	p := &Principal{
-		User:       applicationPrefix + key.Role + ":" + claims.Subject,
+		User:       resource.ApplicationPrefix + key.Role + ":" + claims.Subject,
 		External:   true,
 		Token:      true,
 		Roles:      []string{key.Role},

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // Principal is an authenticated identity with the roles, attributes and filters that its login
@@ -50,7 +52,7 @@ func (p *Principal) AdminIssued() bool {
 
 // ApplicationSigned reports whether p comes from a token that was signed with a SigningKey.
 func (p *Principal) ApplicationSigned() bool {
-	return p.External && strings.HasPrefix(p.User, applicationPrefix)
+	return p.External && strings.HasPrefix(p.User, resource.ApplicationPrefix)
 }
 
 // StableID identifies the client behind p. It stays the same when the client renews its token or logs

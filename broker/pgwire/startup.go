@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/security/auth"
+	"github.com/alluviumdb/alluvium/security/certs"
 )
 
 // Codes in the first packet of a connection (protocol 3.0, section "Message
@@ -130,11 +130,11 @@ func (c *conn) startTLS() error {
 	}
 	raw, done := auth.ThrottleHandshake(c.ctx, c.net)
 	defer done()
-	t := tls.Server(raw, c.srv.cfg.TLS)
-	if err := t.HandshakeContext(c.ctx); err != nil {
+	t := certs.Server(raw, c.srv.cfg.TLS)
+	if err := t.Accept(c.ctx); err != nil {
 		return fmt.Errorf("%w: %w", errHandshake, err)
 	}
-	c.tls = t
+	c.tls = t.Conn
 	c.attach(t)
 	return nil
 }

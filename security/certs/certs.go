@@ -180,7 +180,7 @@ func (t *TLS) ForClients(otherwise func(*tls.ClientHelloInfo) (*tls.Certificate,
 		}
 		c := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: suites, GetCertificate: shown}
 		if t.cfg.ClientCAs != nil {
-			c.ClientAuth, c.ClientCAs = tls.RequestClientCert, t.cfg.ClientCAs()
+			c.ClientAuth, c.ClientCAs, c.VerifyConnection = tls.RequestClientCert, t.cfg.ClientCAs(), limitChain
 		}
 		return c, nil
 	}}

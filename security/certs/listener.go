@@ -90,9 +90,10 @@ func (c *Conn) detectTLS() {
 	again := &replayConn{c.Conn, *bytes.NewReader(head)}
 	switch {
 	case isHello(head):
-		c.tls = tls.Server(again, c.from.conf)
+		server := Server(again, c.from.conf)
+		c.tls = server.Conn
 		c.secure.Store(true)
-		c.stream, c.err = c.tls, c.tls.Handshake()
+		c.stream, c.err = server, server.Accept(context.Background())
 	case c.from.reject != nil:
 		c.from.reject(c.RemoteAddr())
 		c.err = errPlain

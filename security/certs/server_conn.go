@@ -1,0 +1,138 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/asn1"
+	"errors"
+	"net"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/security/auth"
+)
+
+// Package crypto/tls buffers handshake messages of up to 256 KiB, even after the handshake, and a parsed message can take
+// fifty times its size. That happens before any login, so these limits are all that bounds the memory.
+const (
+	// maxSilentBytes limits what a client can send without any plaintext coming of it. It exceeds the largest record.
+	maxSilentBytes = 32 << 10
+	// The handshakes in progress in a process share sharedHandshakeBytes for their parts beyond freeHandshakeBytes, which
+	// is enough for a hybrid post-quantum key exchange and a small client certificate.
+	freeHandshakeBytes, sharedHandshakeBytes = 4 << 10, 1 << 20
+	// maxChainBytes limits the memory of a client's parsed certificates, which the connection keeps.
+	maxChainBytes = 64 << 10
+)
+
+var (
+	errLongMessage       = errors.New("the client's TLS handshake is larger than 32 KiB")
+	errTooManyHandshakes = errors.New("too many large TLS handshakes are in progress")
+	errLargeChain        = errors.New("the client's certificates are too large or have too many names")
+)
+
+// largeHandshakes holds the shared bytes by client address.
+var largeHandshakes = resource.SharedLimit{Limit: sharedHandshakeBytes}
+
+// ServerConn is the server's side of a TLS connection, which limits the memory that the client can make it use.
+// Unlike those of a tls.Conn, its reads must not overlap.
+type ServerConn struct {
+	*tls.Conn
+	raw *meteredConn
+}
+
+// Server is like tls.Server. The caller must call Accept before any other method except Close.
+func Server(conn net.Conn, conf *tls.Config) *ServerConn {
+	raw := &meteredConn{Conn: conn}
+	return &ServerConn{tls.Server(raw, conf), raw}
+}
+
+// Accept performs the handshake.
+func (c *ServerConn) Accept(ctx context.Context) error {
+	client, taken := auth.ClientNetwork(c.RemoteAddr().String()), 0
+	c.raw.allowed = freeHandshakeBytes
+	c.raw.extend = func() error {
+		switch {
+		case freeHandshakeBytes+taken >= maxSilentBytes:
+			return errLongMessage
+		case !largeHandshakes.Take(client, freeHandshakeBytes):
+			return errTooManyHandshakes
+		}
+		taken += freeHandshakeBytes
+		c.raw.allowed = freeHandshakeBytes
+		return nil
+	}
+	err := c.HandshakeContext(ctx)
+	if taken > 0 {
+		largeHandshakes.Release(client, int64(taken))
+	}
+	c.raw.allowed, c.raw.extend = maxSilentBytes, func() error { return errLongMessage }
+	return err
+}
+
+// Read implements net.Conn.
+func (c *ServerConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.raw.allowed = maxSilentBytes
+	}
+	return n, err
+}
+
+// meteredConn is a connection that reads only as many bytes as it is allowed to.
+type meteredConn struct {
+	net.Conn
+	allowed int
+	extend  func() error // is called when allowed is 0, and must raise it or fail
+}
+
+// NetConn returns the connection as it was accepted.
+func (c *meteredConn) NetConn() net.Conn { return c.Conn }
+
+// Read implements net.Conn. It shortens a read instead of failing it, because TLS reads ahead.
+func (c *meteredConn) Read(p []byte) (int, error) {
+	if c.allowed == 0 {
+		if err := c.extend(); err != nil {
+			return 0, err
+		}
+	}
+	n, err := c.Conn.Read(p[:min(len(p), c.allowed)])
+	c.allowed -= n
+	return n, err
+}
+
+// limitChain is a tls.Config.VerifyConnection hook that rejects client certificates which take too much memory.
+func limitChain(s tls.ConnectionState) error {
+	n := 0
+	for _, c := range s.PeerCertificates {
+		n += parsedBytes(c)
+	}
+	if n > maxChainBytes {
+		return errLargeChain
+	}
+	return nil
+}
+
+// parsedBytes estimates the memory of a certificate, which is about 10 KiB for a typical one.
+func parsedBytes(c *x509.Certificate) int {
+	const fixedBytes, uriBytes = 1500, 150
+	return fixedBytes + 2*len(c.Raw) + uriBytes*len(c.URIs) + elementBytes(c.Raw)
+}
+
+// elementBytes estimates the memory of the Go values for a sequence of DER elements. Extensions are nested in octet strings.
+func elementBytes(der []byte) (n int) {
+	const valueBytes, arcBytes = 48, 16
+	for len(der) > 0 {
+		var e asn1.RawValue
+		var err error
+		if der, err = asn1.Unmarshal(der, &e); err != nil {
+			break // an octet string that is not DER
+		}
+		switch n += valueBytes; {
+		case e.IsCompound || e.Tag == asn1.TagOctetString:
+			n += elementBytes(e.Bytes)
+		case e.Tag == asn1.TagOID:
+			n += arcBytes * len(e.Bytes)
+		}
+	}
+	return n
+}

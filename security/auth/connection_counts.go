@@ -1,6 +1,9 @@
 package auth
 
-import "github.com/alluviumdb/alluvium/internal/resource"
+import (
+	"container/list"
+	"slices"
+)
 
 const (
 	// memoryPerConnection is how much memory the process must have for each authenticated connection to a
@@ -16,41 +19,90 @@ type connectionOwner struct {
 	role string // see Principal.SigningRole
 }
 
-// connectionCounts divides the authenticated connections of a listener among users, by resource.FairShare. A signing
-// key can name any number of users, so these users divide the one share of the key's role.
+// group returns the application of the owner, or else the user. A signing key can name any number of users, so
+// they count as one against other users.
+func (o connectionOwner) group() connectionOwner {
+	if o.role != "" {
+		o.user = ""
+	}
+	return o
+}
+
+// connectionCounts limits the authenticated connections of a listener. Once the limit is reached, a new connection
+// displaces an idle one, or one of an owner who has more. Neither idle connections nor a few busy users lock anyone out.
 type connectionCounts struct {
-	limit, total   int64
-	byUser, byRole map[string]int64
+	limit           int
+	open            list.List // the *countedConn values, oldest first
+	byUser, byGroup map[connectionOwner]int
+}
+
+// countedConn is the entry of a connection in a connectionCounts.
+type countedConn struct {
+	conn      *pendingConn
+	owner     connectionOwner
+	at        *list.Element
+	displaced bool
 }
 
 // newConnectionCounts returns the counts for a process that has the given memory and may open the given number of files.
-func newConnectionCounts(memoryBytes, files int64) connectionCounts {
-	return connectionCounts{limit: min(memoryBytes/memoryPerConnection, files/4), byUser: map[string]int64{}, byRole: map[string]int64{}}
+func newConnectionCounts(memoryBytes, files int64) *connectionCounts {
+	return &connectionCounts{
+		limit: int(min(memoryBytes/memoryPerConnection, files/4)), byUser: map[connectionOwner]int{}, byGroup: map[connectionOwner]int{},
+	}
 }
 
-// take counts a connection of o, unless that would exceed o's share.
-func (c *connectionCounts) take(o connectionOwner) bool {
-	limit, used, own := c.limit, c.total, c.byUser[o.user]
-	if o.role != "" {
-		used = c.byRole[o.role]
-		limit = resource.FairShare(limit, c.total-used)
+// take counts a connection, or returns a nil entry if there is no room. The caller must interrupt displaced, if it is not nil.
+// That connection counts until it is released, because its request keeps memory until then.
+func (c *connectionCounts) take(conn *pendingConn, o connectionOwner) (entry *countedConn, displaced *pendingConn) {
+	if c.byUser[o] >= min(c.limit/2, maxUserConnections) || c.open.Len() > c.limit+c.limit/8 {
+		return nil, nil
 	}
-	if own >= min(resource.FairShare(limit, used-own), c.limit/2, maxUserConnections) {
-		return false
+	if c.open.Len() >= c.limit {
+		victim := c.victim(o)
+		if victim == nil {
+			return nil, nil
+		}
+		victim.displaced, displaced = true, victim.conn
 	}
+	entry = &countedConn{conn: conn, owner: o}
+	entry.at = c.open.PushBack(entry)
 	c.add(o, 1)
-	return true
+	return entry, displaced
+}
+
+// victim returns the connection that should make room for a new one of o, or nil. It prefers an idle connection, which
+// its client simply opens again, and then the owner who has the most.
+func (c *connectionCounts) victim(o connectionOwner) (victim *countedConn) {
+	var highest [3]int
+	for e := c.open.Front(); e != nil; e = e.Next() {
+		other := e.Value.(*countedConn)
+		idle, inGroup, ofUser := 0, c.byGroup[other.owner.group()], c.byUser[other.owner]
+		if other.conn.isIdle() {
+			idle = 1
+		}
+		lead := inGroup - c.byGroup[o.group()]
+		if other.owner.group() == o.group() {
+			lead = ofUser - c.byUser[o]
+		}
+		// A request in progress is not interrupted if its owner would then have fewer connections than o.
+		if rank := [3]int{idle, inGroup, ofUser}; !other.displaced && (idle == 1 || lead > 1) && slices.Compare(rank[:], highest[:]) > 0 {
+			victim, highest = other, rank
+		}
+	}
+	return victim
 }
 
 // release undoes take.
-func (c *connectionCounts) release(o connectionOwner) { c.add(o, -1) }
+func (c *connectionCounts) release(entry *countedConn) {
+	c.open.Remove(entry.at)
+	c.add(entry.owner, -1)
+}
 
-func (c *connectionCounts) add(o connectionOwner, n int64) {
-	c.total += n
-	if c.byUser[o.user] += n; c.byUser[o.user] == 0 {
-		delete(c.byUser, o.user)
+func (c *connectionCounts) add(o connectionOwner, n int) {
+	if c.byUser[o] += n; c.byUser[o] == 0 {
+		delete(c.byUser, o)
 	}
-	if c.byRole[o.role] += n; c.byRole[o.role] == 0 {
-		delete(c.byRole, o.role)
+	if c.byGroup[o.group()] += n; c.byGroup[o.group()] == 0 {
+		delete(c.byGroup, o.group())
 	}
 }

@@ -5,19 +5,32 @@ import (
 	"testing"
 )
 
-// fill takes as many connections as an owner can get.
-func fill(c *connectionCounts, o connectionOwner) (n int64) {
-	for c.take(o) {
+// connect counts a busy connection of o, releases the one that it displaces, and reports whether there was room.
+func connect(c *connectionCounts, o connectionOwner) bool {
+	pc := &pendingConn{slot: &Slot{}}
+	entry, displaced := c.take(pc, o)
+	if pc.slot.counted = entry; displaced != nil {
+		c.release(displaced.slot.counted)
+	}
+	return entry != nil
+}
+
+// fill opens as many busy connections as an owner can get.
+func fill(c *connectionCounts, o connectionOwner) (n int) {
+	for connect(c, o) {
 		n++
 	}
 	return n
 }
 
+func subject(i int) connectionOwner {
+	return connectionOwner{user: "app:partner:" + strconv.Itoa(i), role: "partner"}
+}
+
 func TestConnectionsFollowMemoryAndFiles(t *testing.T) {
-	f := func(memory, files, want int64) {
+	f := func(memory, files int64, want int) {
 		t.Helper()
-		c := newConnectionCounts(memory, files)
-		if got := fill(&c, connectionOwner{user: "ann"}); got != want {
+		if got := fill(newConnectionCounts(memory, files), connectionOwner{user: "ann"}); got != want {
 			t.Errorf("%d MiB and %d files: %d connections, want %d", memory>>20, files, got, want)
 		}
 	}
@@ -26,30 +39,50 @@ func TestConnectionsFollowMemoryAndFiles(t *testing.T) {
 	f(64<<30, 1024, 128)
 }
 
-func TestConnectionsOfManyUsersAreBounded(t *testing.T) {
-	c := newConnectionCounts(800<<20, 1<<20)
-	var signed int64
-	for i := range 100 {
-		n := fill(&c, connectionOwner{user: "app:partner:" + strconv.Itoa(i), role: "partner"})
-		if i < 4 && n == 0 {
-			t.Errorf("%d subjects have left nothing for the next", i)
+func TestBusyConnectionsAreSharedEqually(t *testing.T) {
+	c := newConnectionCounts(120<<20, 1<<20)
+	f := func(o connectionOwner, want int) {
+		t.Helper()
+		if got := fill(c, o); got != want || c.open.Len() > 120 {
+			t.Errorf("%s gets %d of %d connections, want %d", o.user, got, c.open.Len(), want)
 		}
-		signed += n
 	}
-	if signed != 600 {
-		t.Errorf("the subjects of one signing key have %d of 800 connections, want 600", signed)
+	f(subject(0), 60)
+	f(subject(1), 60)
+	f(subject(2), 40)
+	for i := 3; i < 200; i++ {
+		fill(c, subject(i))
 	}
-	if n := fill(&c, connectionOwner{user: "ann"}); n != 150 {
-		t.Errorf("another user has %d connections, want 150", n)
+	f(subject(200), 0) // every other subject has only one
+	f(connectionOwner{user: "ann"}, 60)
+	f(connectionOwner{user: "bob"}, 40)
+}
+
+func TestIdleConnectionsMakeRoom(t *testing.T) {
+	c := newConnectionCounts(120<<20, 1<<20)
+	ann := connectionOwner{user: "ann"}
+	fill(c, ann)
+	for i := range 1000 {
+		if !connect(c, subject(i)) || !connect(c, subject(i)) {
+			t.Fatalf("customer %d is locked out", i)
+		}
+		for e := c.open.Back(); e.Value.(*countedConn).owner == subject(i); e = e.Prev() {
+			e.Value.(*countedConn).conn.header.counting.Store(true)
+		}
 	}
-	for i := range 100 {
-		fill(&c, connectionOwner{user: strconv.Itoa(i)})
+	if c.open.Len() != 120 || c.byUser[ann] != 60 {
+		t.Errorf("%d connections are open, and %d of 60 busy ones", c.open.Len(), c.byUser[ann])
 	}
-	if c.total != 800 {
-		t.Errorf("all users have %d connections, want 800", c.total)
+}
+
+func TestDisplacedConnectionsCountUntilTheyEnd(t *testing.T) {
+	c := newConnectionCounts(120<<20, 1<<20)
+	for i := range 1000 {
+		pc := &pendingConn{}
+		pc.header.counting.Store(true)
+		c.take(pc, subject(i))
 	}
-	first := connectionOwner{user: "app:partner:0", role: "partner"}
-	if c.release(first); !c.take(connectionOwner{user: "bob"}) {
-		t.Error("a released connection is not available")
+	if n := c.open.Len(); n > 140 {
+		t.Errorf("%d connections are open", n)
 	}
 }

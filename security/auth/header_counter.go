@@ -46,13 +46,13 @@ func (pc *pendingConn) chargeHeader(n int64) bool {
 	s.limiter.mu.Lock()
 	defer s.limiter.mu.Unlock()
 	switch {
-	case s.closed || pc.admitted.Load() && s.owner.user == "":
+	case s.closed || pc.admitted.Load() && s.counted == nil:
 		return true
 	case s.header.bytes > 0:
-	case s.owner.user == "":
+	case s.counted == nil:
 		s.header = headerCharge{limit: &s.limiter.pendingHeaders, client: s.from}
 	default:
-		s.header = headerCharge{limit: &s.limiter.userHeaders, client: s.owner.user}
+		s.header = headerCharge{limit: &s.limiter.userHeaders, client: s.counted.owner.user}
 	}
 	if !s.header.limit.Take(s.header.client, n) {
 		return false

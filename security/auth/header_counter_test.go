@@ -120,7 +120,10 @@ func TestRefusedHeaderStaysRefused(t *testing.T) {
 func TestAnonymousHeadersLeaveRoomForUsers(t *testing.T) {
 	limiter := NewPreAuthLimiter(0)
 	charge := func(from, user string) bool {
-		pc := &pendingConn{slot: &Slot{limiter: limiter, from: from, owner: connectionOwner{user: user}}}
+		pc := &pendingConn{slot: &Slot{limiter: limiter, from: from}}
+		if user != "" {
+			pc.slot.counted = &countedConn{owner: connectionOwner{user: user}}
+		}
 		pc.header.counting.Store(true)
 		return pc.chargeHeader(MaxHeaderBytes)
 	}

@@ -37,9 +37,9 @@ type PreAuthLimiter struct {
 	pendingHeaders, userHeaders resource.SharedLimit
 
 	mu      sync.Mutex
-	pending list.List        // the *Slot of each unauthenticated connection, oldest first
-	from    map[string]*int  // number of unauthenticated connections per client address
-	users   connectionCounts // authenticated connections, except those of administrators
+	pending list.List         // the *Slot of each unauthenticated connection, oldest first
+	from    map[string]*int   // number of unauthenticated connections per client address
+	users   *connectionCounts // authenticated connections, except those of administrators
 }
 
 // Slot is a connection's entry in a PreAuthLimiter.
@@ -50,12 +50,12 @@ type Slot struct {
 	timeout *time.Timer
 
 	// limiter.mu guards the fields below.
-	at     *list.Element // position in limiter.pending; nil once the slot is released
-	peers  *int          // the counter in limiter.from for this client's address
-	active bool
-	owner  connectionOwner // for whom limiter.users counts the connection, if for anyone
-	closed bool
-	header headerCharge
+	at      *list.Element // position in limiter.pending; nil once the slot is released
+	peers   *int          // the counter in limiter.from for this client's address
+	active  bool
+	counted *countedConn // the entry in limiter.users, or nil
+	closed  bool
+	header  headerCharge
 }
 
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
@@ -227,11 +227,16 @@ func (pc *pendingConn) Close() error {
 	l.mu.Lock()
 	s.releaseLocked()
 	s.releaseHeaderLocked()
-	if s.owner.user != "" {
-		l.users.release(s.owner)
+	if s.counted != nil {
+		l.users.release(s.counted)
 	}
-	s.owner, s.closed = connectionOwner{}, true
+	s.counted, s.closed = nil, true
 	l.mu.Unlock()
+	return pc.interrupt()
+}
+
+// interrupt makes all reads and writes fail, so that the server closes the connection.
+func (pc *pendingConn) interrupt() error {
 	pc.throttle.setDeadline(time.Now())
 	return pc.Conn.Close()
 }
@@ -243,19 +248,30 @@ func (pc *pendingConn) admit(owner connectionOwner) bool {
 	if pc.admitted.Load() {
 		return true
 	}
+	ok, displaced := pc.count(owner)
+	if displaced != nil {
+		displaced.interrupt()
+	}
+	return ok
+}
+
+// count is the part of admit that needs the limiter's lock.
+func (pc *pendingConn) count(owner connectionOwner) (ok bool, displaced *pendingConn) {
 	s, l := pc.slot, pc.slot.limiter
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if owner.user != "" && !s.closed && s.owner.user == "" {
-		if !l.users.take(owner) {
-			return false
+	if owner.user != "" && !s.closed && s.counted == nil {
+		if s.counted, displaced = l.users.take(pc, owner); s.counted == nil {
+			return false, nil
 		}
-		s.owner = owner
 	}
 	s.releaseLocked()
 	pc.admitted.Store(true)
-	return true
+	return true, displaced
 }
+
+// isIdle reports whether the HTTP server is waiting for the connection's next request.
+func (pc *pendingConn) isIdle() bool { return pc.header.counting.Load() && pc.header.bytes.Load() == 0 }
 
 type pendingConnKey struct{}
 

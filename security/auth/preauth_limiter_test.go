@@ -140,13 +140,17 @@ func TestConnectionsPerUser(t *testing.T) {
 		}
 		return pc
 	}
-	first := f("ann", true)
-	f("ann", true)
+	first, second := f("ann", true), f("ann", true)
 	f("ann", false)
 	f("bob", true)
 	first.Close()
 	f("ann", true)
 	for range 3 {
 		f("", true)
+	}
+	f("cy", true)
+	f("di", true)
+	if !isClosed(second) {
+		t.Error("the oldest connection of the user with the most was not displaced")
 	}
 }

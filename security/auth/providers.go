@@ -64,9 +64,8 @@ func (g *Gate) certificate(c Client) (user string, l *Login, err error) {
 		return "", nil, nil
 	}
 	leaf := c.TLS.PeerCertificates[0]
-	o := x509.VerifyOptions{Roots: cas(), Intermediates: x509.NewCertPool(), CurrentTime: g.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	for _, cert := range c.TLS.PeerCertificates[1:] {
-		o.Intermediates.AddCert(cert)
+	o := x509.VerifyOptions{
+		Roots: cas(), Intermediates: Intermediates(c.TLS.PeerCertificates), CurrentTime: g.now(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
 	if o.CurrentTime.After(leaf.NotAfter) {
 		// The certificate has expired. Verify it as of its last valid instant to find out whether a

@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/alluviumdb/alluvium/security/auth"
 )
 
 // RoleName is the DNS name that identifies a cluster process's certificate. Peers verify it instead
@@ -126,12 +128,9 @@ func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	o := x509.VerifyOptions{
 		DNSName:       RoleName,
 		Roots:         t.ca.get().pool,
-		Intermediates: x509.NewCertPool(),
+		Intermediates: auth.Intermediates(chain),
 		CurrentTime:   t.cfg.Now(),
 		KeyUsages:     []x509.ExtKeyUsage{usage},
-	}
-	for _, c := range chain[1:] {
-		o.Intermediates.AddCert(c)
 	}
 	_, err := leaf.Verify(o)
 	switch {

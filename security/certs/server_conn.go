@@ -17,7 +17,7 @@ import (
 const (
 	// maxSilentBytes limits what a client can send without any plaintext coming of it. It exceeds the largest record.
 	maxSilentBytes = 32 << 10
-	// The handshakes in progress in a process share sharedHandshakeBytes for their parts beyond freeHandshakeBytes, which
+	// The handshakes in progress share sharedHandshakeBytes for their parts beyond freeHandshakeBytes, which
 	// is enough for a hybrid post-quantum key exchange and a small client certificate.
 	freeHandshakeBytes, sharedHandshakeBytes = 4 << 10, 1 << 20
 	// maxChainBytes limits the memory of a client's parsed certificates, which the connection keeps.
@@ -30,20 +30,28 @@ var (
 	errLargeChain        = errors.New("the client's certificates are too large or have too many names")
 )
 
-// largeHandshakes holds the shared bytes by client address.
-var largeHandshakes = resource.SharedLimit{Limit: sharedHandshakeBytes}
+// clientHandshakes and peerHandshakes hold the shared bytes by client address. The internal ports have their own, so that a
+// flood of the client-facing ports does not keep the cluster's processes from connecting.
+var (
+	clientHandshakes = resource.SharedLimit{Limit: sharedHandshakeBytes}
+	peerHandshakes   = resource.SharedLimit{Limit: sharedHandshakeBytes}
+)
 
 // ServerConn is the server's side of a TLS connection, which limits the memory that the client can make it use.
 // Unlike those of a tls.Conn, its reads must not overlap.
 type ServerConn struct {
 	*tls.Conn
-	raw *meteredConn
+	raw        *meteredConn
+	handshakes *resource.SharedLimit
 }
 
 // Server is like tls.Server. The caller must call Accept before any other method except Close.
 func Server(conn net.Conn, conf *tls.Config) *ServerConn {
 	raw := &meteredConn{Conn: conn}
-	return &ServerConn{tls.Server(raw, conf), raw}
+	if conf.ClientAuth == tls.RequireAnyClientCert { // see forRoles
+		return &ServerConn{tls.Server(raw, conf), raw, &peerHandshakes}
+	}
+	return &ServerConn{tls.Server(raw, conf), raw, &clientHandshakes}
 }
 
 // Accept performs the handshake.
@@ -54,7 +62,7 @@ func (c *ServerConn) Accept(ctx context.Context) error {
 		switch {
 		case freeHandshakeBytes+taken >= maxSilentBytes:
 			return errLongMessage
-		case !largeHandshakes.Take(client, freeHandshakeBytes):
+		case !c.handshakes.Take(client, freeHandshakeBytes):
 			return errTooManyHandshakes
 		}
 		taken += freeHandshakeBytes
@@ -63,7 +71,7 @@ func (c *ServerConn) Accept(ctx context.Context) error {
 	}
 	err := c.HandshakeContext(ctx)
 	if taken > 0 {
-		largeHandshakes.Release(client, int64(taken))
+		c.handshakes.Release(client, int64(taken))
 	}
 	c.raw.allowed, c.raw.extend = maxSilentBytes, func() error { return errLongMessage }
 	return err

@@ -73,14 +73,18 @@ func TestHandshakeLimits(t *testing.T) {
 	f("1,000 short names", withURIs(1000), errLargeChain)
 	f("a certificate of 240 kB", withURIs(80_000), errLongMessage)
 	f("a hello of 60 kB", &tls.Config{NextProtos: slices.Repeat([]string{"a"}, 30_000)}, errLongMessage)
-	if n := largeHandshakes.Used(); n != 0 {
+	if n := clientHandshakes.Used(); n != 0 {
 		t.Fatalf("ended handshakes hold %d bytes", n)
 	}
 
-	largeHandshakes.Take("", sharedHandshakeBytes)
-	defer largeHandshakes.Release("", sharedHandshakeBytes)
+	clientHandshakes.Take("", sharedHandshakeBytes)
+	defer clientHandshakes.Release("", sharedHandshakeBytes)
 	f("a large handshake during a flood", manyHosts, errTooManyHandshakes)
 	f("a small handshake during a flood", withURIs(1), nil)
+	w := newWorld(t)
+	if peers := Server(nil, w.open(w.issue("roles", time.Hour), Require).forRoles()); peers.handshakes.Used() > 0 {
+		t.Error("the flood affects the internal ports")
+	}
 }
 
 // crypto/tls would buffer such a message until it is complete, and return no plaintext that other limits could count.

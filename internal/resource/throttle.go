@@ -90,7 +90,7 @@ func (t *Throttle) wait(ctx context.Context) {
 	if t == nil || int64(uptime()) < t.runsUntil.Load() {
 		return
 	}
-	throttled.wait(ctx.Done(), t.User, func() int { return busyLimitPerCore() * Cores() }, func() int {
+	throttled.waitFor(ctx.Done(), t.User, func() int { return busyLimitPerCore() * Cores() }, func() int {
 		busy := sampleBusyGoroutines()
 		pacing.busy.Store(int64(busy))
 		return busy
@@ -111,6 +111,15 @@ type userQueues struct {
 type userQueue struct {
 	head    chan struct{} // a FIFO lock; only the goroutine that holds it polls the load
 	waiting int
+}
+
+// waitFor waits in the queue of a user, and then in that of the user's application. One subject has only a few goroutines
+// in the second queue, so it hardly delays the others, while many subjects together are throttled like one user.
+func (qs *userQueues) waitFor(done <-chan struct{}, user string, limit, busy func() int) {
+	qs.wait(done, user, limit, busy)
+	if app := application(user); app != "" {
+		qs.wait(done, app, limit, busy)
+	}
 }
 
 // wait queues the caller until busy() is at most limit(). The limit is twice as high for a user who has

@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"strconv"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -48,6 +49,31 @@ func TestOverloadDelaysTheUserWhoCausesIt(t *testing.T) {
 			t.Errorf("%d queues are left", len(qs.byUser))
 		}
 	})
+}
+
+func TestOverloadDelaysTheApplicationThatCausesIt(t *testing.T) {
+	// f starts a flood of the given number of subjects during an overload, and then waits as another user.
+	f := func(subjects int, other string, longestWait time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			var qs userQueues
+			var passed atomic.Int64
+			limit, busy := func() int { return 32 }, func() int { return 100 }
+			for i := range 500 {
+				go func() {
+					qs.waitFor(t.Context().Done(), "app:partner:"+strconv.Itoa(i%subjects), limit, busy)
+					passed.Add(1)
+				}()
+			}
+			time.Sleep(time.Second)
+			start := time.Now()
+			qs.waitFor(nil, other, limit, busy)
+			if waited := time.Since(start); waited > longestWait || passed.Load() > 10 {
+				t.Errorf("%d subjects: %d goroutines of the flood have passed, and %s has waited for %v", subjects, passed.Load(), other, waited)
+			}
+		})
+	}
+	f(500, "ann", 2*maxPause)
+	f(1, "app:partner:other", 4*maxPause)
 }
 
 func TestLongExpeditedWorkLowersTheOverloadLimit(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/compiler"
@@ -28,15 +29,18 @@ var (
 // concurrent use.
 type Condition struct {
 	leaf   *plan.Leaf
-	ctx    fn.Context
+	now    int64
 	engine *exec.Engine
 }
 
 // Compile compiles the body of a WHERE clause. now is the value of now(), in Unix microseconds. A
-// predicate that is trivially true is rejected.
-func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
-	ctx := fn.Context{Context: context.Background(), NowMicros: now}
-	leaf, err := compiler.LeafOf(&ctx, t, "SELECT _seq FROM t WHERE ("+where+"\n)")
+// predicate that is trivially true is rejected. Memory comes from the scope of ctx; see resource.OpenScoped.
+func Compile(ctx context.Context, t *schema.Table, where string, now int64) (_ *Condition, err error) {
+	defer sqlerr.RecoverAbort(&err)
+	bind := fn.Background(ctx, fn.Postgres)
+	defer bind.Memory.Close()
+	bind.NowMicros = now
+	leaf, err := compiler.LeafOf(bind, t, "SELECT _seq FROM t WHERE ("+where+"\n)")
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +56,12 @@ func Compile(t *schema.Table, where string, now int64) (*Condition, error) {
 		own.Temporal = nil
 		leaf = &own
 	}
-	return &Condition{leaf: leaf, ctx: ctx, engine: exec.New(exec.Config{Workers: -1, CacheBytes: -1})}, nil
+	return &Condition{leaf: leaf, now: now, engine: exec.New(exec.Config{Workers: -1, CacheBytes: -1})}, nil
 }
 
 // Columns maps the names of the columns that a predicate reads to their IDs. It fails like Compile.
 func Columns(t *schema.Table, where string) (map[string]uint32, error) {
-	c, err := Compile(t, where, 0)
+	c, err := Compile(context.Background(), t, where, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -85,11 +89,12 @@ func (c *Condition) CheckColumns(earlier map[string]uint32) error {
 	return nil
 }
 
-// Docs returns the IDs of the documents in seg that satisfy the predicate. Its errors quote no values.
+// Docs returns the IDs of the documents in seg that satisfy the predicate. Its errors quote no values. Memory
+// comes from the scope of ctx.
 func (c *Condition) Docs(ctx context.Context, seg segment.Segment) (*roaring.Bitmap, error) {
 	out := roaring.New()
-	run := c.ctx
-	run.Context = ctx
+	run := fn.Context{Context: ctx, NowMicros: c.now, Memory: resource.OpenScoped(ctx, resource.Process().Queries)}
+	defer run.Memory.Close()
 	_, err := c.engine.RunLeaf(&run, c.leaf, []segment.Segment{newDocIDSegment(seg)}, exec.Options{}, func(b *column.Batch) error {
 		docs := b.Cols[0].Flatten()
 		for _, doc := range docs.Int64s[:docs.N] {

@@ -144,7 +144,7 @@ func HeldRows(ctx context.Context, t *clusterview.Table, h *clusterstate.Hold, s
 	if where == "" {
 		where = "_seq >= 0"
 	}
-	cond, err := match.Compile(def, where, 0)
+	cond, err := match.Compile(ctx, def, where, 0)
 	if err != nil {
 		return nil, fmt.Errorf("could not compile the WHERE condition of a legal hold: %w", err)
 	}

@@ -53,7 +53,7 @@ func erase(ctx context.Context, w *Work) error {
 		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	return w.removeTemporalRows(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
-		cond, err := match.Compile(t.Def, how.Where, how.Now)
+		cond, err := match.Compile(ctx, t.Def, how.Where, how.Now)
 		if err == nil {
 			err = cond.CheckColumns(how.Columns)
 		}

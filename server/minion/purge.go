@@ -33,7 +33,7 @@ func purge(ctx context.Context, w *Work) error {
 	if err != nil {
 		return err
 	}
-	cond, err := match.Compile(def, how.Where, how.Now)
+	cond, err := match.Compile(ctx, def, how.Where, how.Now)
 	if err == nil {
 		err = cond.CheckColumns(how.Columns)
 	}

@@ -27,7 +27,7 @@ func move(ctx context.Context, w *Work) error {
 		return err
 	}
 	column := sqlquote.Ident(def.Config.TimeColumn)
-	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
+	outside, err := match.Compile(ctx, def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
 	if err != nil {
 		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}

@@ -124,8 +124,11 @@ func (w *Work) execute(ctx context.Context) error {
 	}
 	ctx, w.evict = context.WithCancelCause(ctx)
 	defer w.evict(nil)
+	ctx, endScope := w.m.cfg.Memory.WithScope(ctx, "") // for the conditions of purges, erasures and legal holds
+	defer endScope()
 	err := segment.Guard(func() error { return do(ctx, w) })
-	if errors.Is(err, context.Canceled) {
+	// After an eviction, even a success may rest on an expression that failed for lack of memory.
+	if errors.Is(err, context.Canceled) || errors.Is(context.Cause(ctx), resource.ErrScopeEvicted) {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return err

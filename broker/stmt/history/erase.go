@@ -35,7 +35,7 @@ func checkKeyCondition(ex *stmt.Execution, t *schema.Table, where string) (map[s
 		{NowMicros: now}, {NowMicros: now + int64(400*24*time.Hour/time.Microsecond)},
 		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: pgtype.Styles{Order: pgtype.OrderDMY}},
 	} {
-		ctx.Context = ex.Ctx
+		ctx.Context, ctx.Memory = ex.Ctx, ex.Memory
 		leaf, err := compiler.FilteredLeafOf(&ctx, t, where)
 		if err != nil {
 			return nil, err

@@ -137,21 +137,52 @@ type userLoad struct {
 	age        time.Duration
 }
 
+func (l *userLoad) add(other userLoad) {
+	l.statements, l.activity, l.age = append(l.statements, other.statements...), l.activity+other.activity, l.age+other.age
+}
+
+func compareLoads(a, b userLoad) int {
+	return cmp.Or(cmp.Compare(a.activity, b.activity), cmp.Compare(a.age, b.age))
+}
+
 // busiestUser returns the user whose running statements are most active, or else oldest. It returns no
 // statements if no user has reached minSuspectTime. Canceled statements count until they are overdue, because they
 // allocate until their next check, and the guard must not blame another user for that.
+//
+// An application counts as one user, but only the statements of its busiest subjects are returned.
 func (p *Pool) busiestUser() (user string, busiest userLoad) {
-	now := uptime()
+	now, subjects := uptime(), map[string][]userLoad{}
 	for _, u := range p.users() {
 		var l userLoad
 		u.each(func(a *Account) {
 			if a.user != "" && !a.isSession() && !a.overdue() {
-				l = userLoad{append(l.statements, a), l.activity + bits.OnesCount64(a.activity), l.age + now - a.opened}
+				l.add(userLoad{[]*Account{a}, bits.OnesCount64(a.activity), now - a.opened})
 			}
 		})
-		if l.age >= minSuspectTime && cmp.Or(cmp.Compare(l.activity, busiest.activity), cmp.Compare(l.age, busiest.age)) > 0 {
-			user, busiest = u.name, l
+		name := cmp.Or(application(u.name), u.name)
+		subjects[name] = append(subjects[name], l)
+	}
+	for name, loads := range subjects {
+		var total userLoad
+		for _, l := range loads {
+			total.add(l)
+		}
+		if total.age >= minSuspectTime && compareLoads(total, busiest) > 0 {
+			user, busiest = name, total
 		}
 	}
+	busiest.statements = busierHalf(subjects[user], busiest)
 	return user, busiest
+}
+
+// busierHalf returns the statements of the busiest loads that together make up half of total.
+func busierHalf(loads []userLoad, total userLoad) []*Account {
+	slices.SortFunc(loads, func(a, b userLoad) int { return compareLoads(b, a) })
+	var half userLoad
+	for _, l := range loads {
+		if half.add(l); compareLoads(userLoad{activity: 2 * half.activity, age: 2 * half.age}, total) >= 0 {
+			break
+		}
+	}
+	return half.statements
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,6 +61,25 @@ func TestHeapGuardCancelsWhileTheHeapGrows(t *testing.T) {
 			t.Errorf("step %d canceled %v, want %v", i, canceled, step.want)
 		}
 	}
+}
+
+func TestHeapGuardBlamesAnApplication(t *testing.T) {
+	// f runs one statement for each age, of a subject of its own, beside an older statement of another user.
+	f := func(want int, ages ...time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			pool := NewPool(1 << 20)
+			pool.OpenFor(t.Context(), "ann", 0, nil).opened -= 5 * time.Second
+			for i, age := range ages {
+				pool.OpenFor(t.Context(), "app:partner:"+strconv.Itoa(i), 0, nil).opened -= age * time.Second
+			}
+			if user, load := pool.busiestUser(); user != "app:partner" || len(load.statements) != want {
+				t.Errorf("ages %d: blamed %d statements of %s, want %d", ages, len(load.statements), user, want)
+			}
+		})
+	}
+	f(3, 1, 1, 1, 1, 1, 1)
+	f(1, 1, 1, 4, 1)
 }
 
 // A canceled statement that does not end shields other users only for evictionGrace.

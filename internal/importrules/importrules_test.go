@@ -67,7 +67,7 @@ var rules = []rule{
 	{"internal/testutil/hostile", []string{"internal/testutil", "internal/column", "internal/schema", "internal/sqlerr"}},
 	{"internal/obs", nil},
 	{"security/auth", []string{"internal/resource"}},
-	{"security/certs", []string{"internal/resource", "security/auth"}},
+	{"security/certs", []string{"security/auth"}},
 	{"security/identity/identitytest", []string{"security/certs"}},
 	{"security/identity", []string{"security/auth", "security/certs"}},
 	{"security/access", []string{"api/pb", "security/auth", "internal/json/jsontext"}},

@@ -198,7 +198,7 @@ func TestCacheDoesNotBypassThrottle(t *testing.T) {
 	if _, err := gate.password(t.Context(), own, "ann", "secret"); err != nil {
 		t.Fatal(err)
 	}
-	gate.throttle.add(gate.throttle.key("", ClientNetwork(guesser.Addr)), time.Minute)
+	gate.throttle.add(gate.throttle.key("", network(guesser.Addr)), time.Minute)
 	for _, guess := range []string{"wrong", "secret"} {
 		if _, err := gate.password(t.Context(), guesser, "ann", guess); !errors.Is(err, ErrTooManyFailures) {
 			t.Errorf("guess %q: %v", guess, err)

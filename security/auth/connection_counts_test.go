@@ -63,8 +63,10 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 	ann := connectionOwner{user: "ann"}
 	fill(c, ann)
 	for i := range 1000 {
-		if !connect(c, subject(i)) || !connect(c, subject(i)) {
-			t.Fatalf("customer %d is locked out", i)
+		for range 2 {
+			if !connect(c, subject(i)) {
+				t.Fatalf("customer %d is locked out", i)
+			}
 		}
 		for e := c.open.Back(); e.Value.(*countedConn).owner == subject(i); e = e.Prev() {
 			e.Value.(*countedConn).conn.header.counting.Store(true)

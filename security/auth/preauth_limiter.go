@@ -73,7 +73,7 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 
 // Acquire assigns c a slot. The caller must release it when closing c.
 func (l *PreAuthLimiter) Acquire(c net.Conn) *Slot {
-	s := &Slot{limiter: l, conn: c, from: ClientNetwork(c.RemoteAddr().String())}
+	s := &Slot{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
 	if out := l.insert(s); out != nil {
 		out.conn.Close()
 	}

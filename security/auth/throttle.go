@@ -113,7 +113,7 @@ func (th *Throttle) Delays(user, addr string) bool {
 // delay returns how long an attempt must wait, and the keys whose penalties apply to it: the user's at that
 // address, and then the address's unless the user is exempt from it. The caller holds mu.
 func (th *Throttle) delay(user, addr string, now time.Time) (keys []throttleKey, wait time.Duration) {
-	from := ClientNetwork(addr)
+	from := network(addr)
 	keys = []throttleKey{th.key(user, from)}
 	if !th.exempt[keys[0]].After(now) {
 		keys = append(keys, th.key("", from))
@@ -165,8 +165,8 @@ func pruneExpired(m map[throttleKey]time.Time, now time.Time) {
 	}
 }
 
-// ClientNetwork returns the unit of rate limiting for a remote address: an IPv4 address or an IPv6 /64 prefix.
-func ClientNetwork(addr string) string {
+// network returns the unit of rate limiting: an IPv4 address or an IPv6 /64 prefix.
+func network(addr string) string {
 	ap, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return addr

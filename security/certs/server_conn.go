@@ -7,8 +7,8 @@ import (
 	"encoding/asn1"
 	"errors"
 	"net"
+	"sync"
 
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/auth"
 )
 
@@ -17,63 +17,56 @@ import (
 const (
 	// maxSilentBytes limits what a client can send without any plaintext coming of it. It exceeds the largest record.
 	maxSilentBytes = 32 << 10
-	// The handshakes in progress share sharedHandshakeBytes for their parts beyond freeHandshakeBytes, which
-	// is enough for a hybrid post-quantum key exchange and a small client certificate.
-	freeHandshakeBytes, sharedHandshakeBytes = 4 << 10, 1 << 20
+	// smallHandshakeBytes is enough for a hybrid post-quantum key exchange and a small client certificate. A larger
+	// handshake takes one of maxLargeHandshakes slots, and evicts another if none is free.
+	smallHandshakeBytes, maxLargeHandshakes = 4 << 10, 128
 	// maxChainBytes limits the memory of a client's parsed certificates, which the connection keeps.
 	maxChainBytes = 64 << 10
 )
 
 var (
-	errLongMessage       = errors.New("the client's TLS handshake is larger than 32 KiB")
-	errTooManyHandshakes = errors.New("too many large TLS handshakes are in progress")
-	errLargeChain        = errors.New("the client's certificates are too large or have too many names")
+	errLongMessage = errors.New("the client's TLS handshake is larger than 32 KiB")
+	errLargeChain  = errors.New("the client's certificates are too large or have too many names")
 )
 
-// clientHandshakes and peerHandshakes hold the shared bytes by client address. The internal ports have their own, so that a
+// clientHandshakes and peerHandshakes hold the large handshakes in progress. The internal ports have their own slots, so that a
 // flood of the client-facing ports does not keep the cluster's processes from connecting.
-var (
-	clientHandshakes = resource.SharedLimit{Limit: sharedHandshakeBytes}
-	peerHandshakes   = resource.SharedLimit{Limit: sharedHandshakeBytes}
-)
+var clientHandshakes, peerHandshakes = sync.OnceValue(newHandshakeSlots), sync.OnceValue(newHandshakeSlots)
+
+func newHandshakeSlots() *auth.PreAuthLimiter { return auth.NewPreAuthLimiter(maxLargeHandshakes) }
 
 // ServerConn is the server's side of a TLS connection, which limits the memory that the client can make it use.
 // Unlike those of a tls.Conn, its reads must not overlap.
 type ServerConn struct {
 	*tls.Conn
-	raw        *meteredConn
-	handshakes *resource.SharedLimit
+	raw   *meteredConn
+	large *auth.PreAuthLimiter
 }
 
 // Server is like tls.Server. The caller must call Accept before any other method except Close.
 func Server(conn net.Conn, conf *tls.Config) *ServerConn {
 	raw := &meteredConn{Conn: conn}
 	if conf.ClientAuth == tls.RequireAnyClientCert { // see forRoles
-		return &ServerConn{tls.Server(raw, conf), raw, &peerHandshakes}
+		return &ServerConn{tls.Server(raw, conf), raw, peerHandshakes()}
 	}
-	return &ServerConn{tls.Server(raw, conf), raw, &clientHandshakes}
+	return &ServerConn{tls.Server(raw, conf), raw, clientHandshakes()}
 }
 
 // Accept performs the handshake.
 func (c *ServerConn) Accept(ctx context.Context) error {
-	client, taken := auth.ClientNetwork(c.RemoteAddr().String()), 0
-	c.raw.allowed = freeHandshakeBytes
+	tooLong := func() error { return errLongMessage }
+	var slot *auth.Slot
+	c.raw.allowed = smallHandshakeBytes
 	c.raw.extend = func() error {
-		switch {
-		case freeHandshakeBytes+taken >= maxSilentBytes:
-			return errLongMessage
-		case !c.handshakes.Take(client, freeHandshakeBytes):
-			return errTooManyHandshakes
-		}
-		taken += freeHandshakeBytes
-		c.raw.allowed = freeHandshakeBytes
+		slot = c.large.Acquire(c.raw.Conn)
+		c.raw.allowed, c.raw.extend = maxSilentBytes-smallHandshakeBytes, tooLong
 		return nil
 	}
 	err := c.HandshakeContext(ctx)
-	if taken > 0 {
-		c.handshakes.Release(client, int64(taken))
+	if slot != nil {
+		slot.Release()
 	}
-	c.raw.allowed, c.raw.extend = maxSilentBytes, func() error { return errLongMessage }
+	c.raw.allowed, c.raw.extend = maxSilentBytes, tooLong
 	return err
 }
 

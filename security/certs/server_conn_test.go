@@ -73,16 +73,22 @@ func TestHandshakeLimits(t *testing.T) {
 	f("1,000 short names", withURIs(1000), errLargeChain)
 	f("a certificate of 240 kB", withURIs(80_000), errLongMessage)
 	f("a hello of 60 kB", &tls.Config{NextProtos: slices.Repeat([]string{"a"}, 30_000)}, errLongMessage)
-	if n := clientHandshakes.Used(); n != 0 {
-		t.Fatalf("ended handshakes hold %d bytes", n)
+	if n := clientHandshakes().Len(); n != 0 {
+		t.Fatalf("ended handshakes hold %d slots", n)
 	}
 
-	clientHandshakes.Take("", sharedHandshakeBytes)
-	defer clientHandshakes.Release("", sharedHandshakeBytes)
-	f("a large handshake during a flood", manyHosts, errTooManyHandshakes)
+	for range maxLargeHandshakes {
+		stalled, _ := net.Pipe()
+		defer clientHandshakes().Acquire(stalled).Release()
+	}
 	f("a small handshake during a flood", withURIs(1), nil)
+	before := clientHandshakes().Len()
+	f("a large handshake during a flood", manyHosts, nil)
+	if after := clientHandshakes().Len(); before != maxLargeHandshakes || after != before-1 {
+		t.Errorf("%d stalled handshakes are left after a small one, and %d after a large one", before, after)
+	}
 	w := newWorld(t)
-	if peers := Server(nil, w.open(w.issue("roles", time.Hour), Require).forRoles()); peers.handshakes.Used() > 0 {
+	if peers := Server(nil, w.open(w.issue("roles", time.Hour), Require).forRoles()); peers.large.Len() > 0 {
 		t.Error("the flood affects the internal ports")
 	}
 }

@@ -35,16 +35,30 @@ type Executor func(ctx context.Context, w *Work) error
 
 // executors maps task types to their implementations.
 var executors = map[string]Executor{
-	schema.TaskErase:         erase,
-	schema.TaskExpireHistory: expire,
+	schema.TaskErase:         withConditions(erase),
+	schema.TaskExpireHistory: withConditions(expire),
 	schema.TaskMerge:         merge,
 	schema.TaskOrphans:       deleteOrphans,
-	schema.TaskPurge:         purge,
+	schema.TaskPurge:         withConditions(purge),
 	schema.TaskRewrite:       rewriteLayout,
 	schema.TaskRefresh:       refresh,
 
 	schema.TaskRealtimeToOffline: move,
 	schema.TaskReencrypt:         reencrypt,
+}
+
+// withConditions gives an executor the memory scope that it needs to evaluate the conditions of users, such as those of legal holds.
+func withConditions(do Executor) Executor {
+	return func(ctx context.Context, w *Work) error {
+		scope, end := w.m.cfg.Memory.WithScope(ctx, "")
+		defer end()
+		err := do(scope, w)
+		// After an eviction, even a success may rest on an expression that failed for lack of memory.
+		if cause := context.Cause(scope); errors.Is(cause, resource.ErrScopeEvicted) {
+			return cause
+		}
+		return err
+	}
 }
 
 // Work is one attempt at a subtask.
@@ -124,11 +138,8 @@ func (w *Work) execute(ctx context.Context) error {
 	}
 	ctx, w.evict = context.WithCancelCause(ctx)
 	defer w.evict(nil)
-	ctx, endScope := w.m.cfg.Memory.WithScope(ctx, "") // for the conditions of purges, erasures and legal holds
-	defer endScope()
 	err := segment.Guard(func() error { return do(ctx, w) })
-	// After an eviction, even a success may rest on an expression that failed for lack of memory.
-	if errors.Is(err, context.Canceled) || errors.Is(context.Cause(ctx), resource.ErrScopeEvicted) {
+	if errors.Is(err, context.Canceled) {
 		return cmp.Or(context.Cause(ctx), err)
 	}
 	return err

@@ -73,11 +73,16 @@ func TestRealPositions(t *testing.T) {
 func TestRealGrowthAndRetention(t *testing.T) {
 	keep := "3600000"
 	fx := realFixture(t, 2, map[string]*string{"retention.ms": &keep}, nil)
-	ms, err := fx.src.RetentionMillis(fx.ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var ms int64
+	testutil.Eventually(t, func() (err error) { // the broker may not know the topic yet
+		ms, err = fx.src.RetentionMillis(fx.ctx)
+		return err
+	})
 	expect(t, "retention", ms, keep)
+	unknown := openFixture(t, []string{os.Getenv("ALLUVIUM_TEST_KAFKA")}, "unknown-"+fx.topic, nil)
+	if ms, err := unknown.src.RetentionMillis(fx.ctx); err == nil {
+		t.Errorf("a topic that does not exist has the retention %d", ms)
+	}
 	count := func(want int) {
 		t.Helper()
 		testutil.Eventually(t, func() error { // metadata propagates asynchronously

@@ -164,6 +164,9 @@ func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end in
 // RetentionMillis returns the topic's retention.ms, -1 when unlimited.
 func (s *Source) RetentionMillis(ctx context.Context) (int64, error) {
 	configs, err := s.admin.DescribeTopicConfigs(ctx, s.topic)
+	if err == nil && len(configs) > 0 {
+		err = configs[0].Err // such as for a topic that the broker does not know yet
+	}
 	if err != nil {
 		return -1, fmt.Errorf("kafka: could not read the configuration of %s: %w", s.topic, err)
 	}

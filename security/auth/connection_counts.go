@@ -9,7 +9,7 @@ const (
 	// memoryPerConnection is how much memory the process must have for each authenticated connection to a
 	// listener. A connection with a request in progress takes about 100 KiB, which is not charged.
 	memoryPerConnection = 1 << 20
-	// maxUserConnections limits one user's connections to a listener on a large machine.
+	// maxUserConnections caps one user's connections to a listener, however much memory the process has.
 	maxUserConnections = 1000
 )
 
@@ -70,8 +70,8 @@ func (c *connectionCounts) take(conn *pendingConn, o connectionOwner) (entry *co
 	return entry, displaced
 }
 
-// victim returns the connection that should make room for a new one of o, or nil. It prefers an idle connection, which
-// its client simply opens again, and then the owner who has the most.
+// victim returns the connection to close so that o can open another, or nil. It prefers idle connections, because their
+// clients can reconnect without losing a request. Among equals, it picks the oldest connection of the owner with the most.
 func (c *connectionCounts) victim(o connectionOwner) (victim *countedConn) {
 	var highest [3]int
 	for e := c.open.Front(); e != nil; e = e.Next() {

@@ -242,7 +242,7 @@ func (pc *pendingConn) interrupt() error {
 }
 
 // admit counts the connection against the user of its first login, and releases its slot. It returns
-// false if that user has too many connections.
+// false if there is no room for the connection; see connectionCounts.
 func (pc *pendingConn) admit(owner connectionOwner) bool {
 	pc.throttle.setUser(owner.user)
 	if pc.admitted.Load() {

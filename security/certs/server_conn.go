@@ -29,8 +29,8 @@ var (
 	errLargeChain  = errors.New("the client's certificates are too large or have too many names")
 )
 
-// clientHandshakes and peerHandshakes hold the large handshakes in progress. The internal ports have their own slots, so that a
-// flood of the client-facing ports does not keep the cluster's processes from connecting.
+// clientHandshakes and peerHandshakes limit the concurrent handshakes that exceed smallHandshakeBytes, on the client-facing
+// and the internal ports. They are separate, so that a flood from clients does not keep the cluster's processes from connecting.
 var clientHandshakes, peerHandshakes = sync.OnceValue(newHandshakeSlots), sync.OnceValue(newHandshakeSlots)
 
 func newHandshakeSlots() *auth.PreAuthLimiter { return auth.NewPreAuthLimiter(maxLargeHandshakes) }

@@ -50,7 +50,7 @@ func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 			limit = fallbackBytes
 		}
 	}
-	return &Spill{spillDir: &spillDir{fs: fsys, dir: dir, bytes: SharedLimit{Limit: limit}, open: SharedLimit{Limit: fileLimit() / 2}}}, nil
+	return &Spill{spillDir: &spillDir{fs: fsys, dir: dir, bytes: SharedLimit{Limit: limit}, open: SharedLimit{Limit: FileLimit() / 2}}}, nil
 }
 
 // For returns the same directory, but charges new files to a user's share. It returns nil if s is nil.

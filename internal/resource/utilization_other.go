@@ -9,7 +9,8 @@ import (
 
 func processorTime() time.Duration { return 0 }
 
-func fileLimit() int64 { return math.MaxInt32 }
+// FileLimit returns no real limit on this platform.
+func FileLimit() int64 { return math.MaxInt32 }
 
 // DiskBytes returns zeros on this platform.
 func DiskBytes(string) (used, total uint64) { return 0, 0 }

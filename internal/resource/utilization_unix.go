@@ -18,8 +18,8 @@ func processorTime() time.Duration {
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
 }
 
-// fileLimit returns how many files the process may have open.
-func fileLimit() int64 {
+// FileLimit returns how many files the process may have open.
+func FileLimit() int64 {
 	var limit unix.Rlimit
 	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return math.MaxInt32

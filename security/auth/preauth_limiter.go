@@ -18,8 +18,8 @@ const (
 	PreAuthTimeout = 10 * time.Second
 	// defaultSlots is the default limit on unauthenticated connections.
 	defaultSlots = 500
-	// assumedOpenFiles stands in for an unknown limit on file descriptors.
-	assumedOpenFiles = 1 << 16
+	// minOpenFiles stands in for a lower limit on file descriptors, which would leave no slots.
+	minOpenFiles = 256
 	// MaxHeaderBytes limits request headers, and so the memory of unauthenticated connections.
 	MaxHeaderBytes = 64 << 10
 )
@@ -61,7 +61,7 @@ type Slot struct {
 // NewPreAuthLimiter returns a limiter. If slots is 0, it is derived from the file descriptor limit,
 // up to 500.
 func NewPreAuthLimiter(slots int) *PreAuthLimiter {
-	files := maxOpenFiles()
+	files := max(resource.FileLimit(), minOpenFiles)
 	if slots == 0 {
 		slots = int(min(files/16, defaultSlots))
 	}

@@ -1,5 +1,0 @@
-//go:build !unix
-
-package auth
-
-func maxOpenFiles() int64 { return assumedOpenFiles }

@@ -39,9 +39,10 @@ type index struct {
 	overhead atomic.Int64
 }
 
-// extend indexes the first n documents. The heap memory that the index and k gain is charged to reserve.
+// extend indexes the first n documents. The heap memory that the index and the key dictionary gain is charged to r.
 // Off-heap memory has its own budget and spills to disk.
-func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, reserve func(int64) error) error {
+func (x *index) extend(r *resolver, seg segment.Segment, n uint32) error {
+	c := &r.t.cols
 	cols := make([]segment.Column, len(c.Key))
 	for i, id := range c.Key {
 		var err error
@@ -56,10 +57,10 @@ func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, re
 	}
 	defer x.updateOverhead()
 	if of := identityOf(seg); x.encoder == nil || of == nil || x.of != of {
-		x.encoder, x.of = k.NewEncoder(), of
+		x.encoder, x.of = r.t.keys.NewEncoder(), of
 	}
 	if !x.alloc.Maps(offheap.BytesOf[uint32](int(seg.NumDocs()))) {
-		if err := reserve(indexBytes * (int64(n) - int64(len(x.keys.Items)))); err != nil {
+		if err := r.reserve(indexBytes * (int64(n) - int64(len(x.keys.Items)))); err != nil {
 			return err
 		}
 	}
@@ -73,10 +74,10 @@ func (x *index) extend(seg segment.Segment, c *Columns, k *keyDict, n uint32, re
 	if err := x.addTimes(seg, c, n); err != nil {
 		return err
 	}
-	err := x.encoder.Encode(cols, uint32(len(x.keys.Items)), n, func(ids []uint32, grown int64) error {
+	err := x.encoder.Encode(cols, uint32(len(x.keys.Items)), n, r.canceled, func(ids []uint32, grown int64) error {
 		x.keys.Items = append(x.keys.Items, ids...)
 		x.least, x.greatest = min(x.least, slices.Min(ids)), max(x.greatest, slices.Max(ids))
-		return reserve(grown)
+		return r.reserve(grown)
 	})
 	if err != nil {
 		return fmt.Errorf("segment %s: %w", seg.Metadata().Name, err)

@@ -15,7 +15,7 @@ type keyEncoder struct {
 	dicts [][]uint32
 }
 
-// NewEncoder returns an keyEncoder that adds new keys to k.
+// NewEncoder returns a keyEncoder that adds new keys to k.
 func (k *keyDict) NewEncoder() *keyEncoder {
 	return &keyEncoder{keys: k, dicts: make([][]uint32, len(k.cols))}
 }
@@ -23,16 +23,21 @@ func (k *keyDict) NewEncoder() *keyEncoder {
 // Encode calls f with the key IDs of the documents [from, to), one block at a time, and with the
 // bytes by which the dictionary's heap memory has changed. f must not retain ids. cols are the key
 // columns, with nil for a column that the segment lacks.
-func (e *keyEncoder) Encode(cols []segment.Column, from, to uint32, f func(ids []uint32, grown int64) error) error {
+//
+// Other queries of the table wait for the dictionary meanwhile, so Encode calls canceled between reads.
+func (e *keyEncoder) Encode(cols []segment.Column, from, to uint32, canceled func() error, f func(ids []uint32, grown int64) error) error {
 	k := e.keys
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	codes, buf := make([][]uint32, len(cols)), &column.Vector{}
 	for from < to {
+		if err := canceled(); err != nil {
+			return err
+		}
 		rows, had := min(to-from, segment.BlockRows), k.heapBytes()
 		for i := range cols {
 			var err error
-			if codes[i], err = e.codes(codes[i][:0], cols[i], i, &k.cols[i], from, int(rows), buf); err != nil {
+			if codes[i], err = e.codes(codes[i][:0], cols[i], i, from, int(rows), buf, canceled); err != nil {
 				return err
 			}
 		}
@@ -59,7 +64,8 @@ func (e *keyEncoder) Bytes() (n int64) {
 }
 
 // codes appends the dictionary codes of key column i for the documents [from, from+n) to dst.
-func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionary, from uint32, n int, buf *column.Vector) ([]uint32, error) {
+func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, from uint32, n int, buf *column.Vector, canceled func() error) ([]uint32, error) {
+	c := &e.keys.cols[i]
 	if col == nil { // the segment predates the column, so all values are NULL
 		code, err := c.addNull()
 		for range n {
@@ -69,12 +75,14 @@ func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionar
 	}
 	d := col.Dictionary()
 	if d == nil || col.Nulls() != nil {
-		return c.readCodes(dst, col, from, n, buf)
+		return c.readCodes(dst, col, from, n, buf, canceled)
 	}
 	if known := len(e.dicts[i]); known < d.Len() {
 		err := d.Values().Each(known, d.Len(), func(_ int, v *column.Vector) (err error) {
-			e.dicts[i], err = c.appendCodes(e.dicts[i], v.Flatten())
-			return err
+			if e.dicts[i], err = c.appendCodes(e.dicts[i], v.Flatten()); err != nil {
+				return err
+			}
+			return canceled()
 		})
 		if err != nil {
 			return dst, err
@@ -92,13 +100,16 @@ func (e *keyEncoder) codes(dst []uint32, col segment.Column, i int, c *dictionar
 
 // readCodes appends the codes of the values of the documents [from, from+n) to dst. Keys can be long, so it reads about
 // a megabyte at a time. It fails if they become so much longer that one read does not fit in the heap.
-func (d *dictionary) readCodes(dst []uint32, col segment.Column, from uint32, n int, buf *column.Vector) (_ []uint32, err error) {
+func (d *dictionary) readCodes(dst []uint32, col segment.Column, from uint32, n int, buf *column.Vector, canceled func() error) (_ []uint32, err error) {
 	const firstRows, readBytes, maxGrowth = 16, 1 << 20, 16
 	for rows := min(n, firstRows); n > 0; rows = min(n, maxGrowth*rows, 1+rows*readBytes/(1+len(buf.Data))) {
 		if err := resource.Abortable(func() error { return col.Read(from, rows, buf) }); err != nil {
 			return dst, err
 		}
 		if dst, err = d.appendCodes(dst, buf.Flatten()); err != nil {
+			return dst, err
+		}
+		if err := canceled(); err != nil {
 			return dst, err
 		}
 		from, n = from+uint32(rows), n-rows

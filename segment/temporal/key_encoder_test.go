@@ -1,6 +1,7 @@
 package temporal
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -31,11 +32,27 @@ func TestLongKeysAreReadInPieces(t *testing.T) {
 	table, col := NewTable(nil, "", Columns{Key: []uint32{1}}), &longKeys{}
 	defer table.Release()
 	var got []uint32
-	err := table.Keys().NewEncoder().Encode([]segment.Column{col}, 0, 100, func(ids []uint32, _ int64) error {
+	err := table.Keys().NewEncoder().Encode([]segment.Column{col}, 0, 100, t.Context().Err, func(ids []uint32, _ int64) error {
 		got = append(got, ids...)
 		return nil
 	})
 	if err != nil || !slices.Equal(got, slices.Repeat([]uint32{0, 1}, 50)) || col.largestRead > 20 {
 		t.Errorf("got %v and %v, with a read of %d rows", got, err, col.largestRead)
+	}
+}
+
+func TestCanceledQueryStopsEncodingWithinABlock(t *testing.T) {
+	table, col := NewTable(nil, "", Columns{Key: []uint32{1}}), &longKeys{}
+	defer table.Release()
+	timeout := errors.New("timeout")
+	canceled := func() error {
+		if col.largestRead > 0 {
+			return timeout
+		}
+		return nil
+	}
+	err := table.Keys().NewEncoder().Encode([]segment.Column{col}, 0, 100, canceled, func([]uint32, int64) error { return nil })
+	if !errors.Is(err, timeout) {
+		t.Errorf("got %v, want the error of the cancellation", err)
 	}
 }

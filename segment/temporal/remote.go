@@ -42,7 +42,7 @@ func (r *resolver) extend(x *index, seg segment.Segment, n uint32) error {
 			return err
 		}
 		to := from + min(n-from, fetchRows)
-		if err := withFetched(seg, columns, from, to, func() error { return x.extend(seg, c, r.t.keys, to, r.reserve) }); err != nil {
+		if err := withFetched(seg, columns, from, to, func() error { return x.extend(r, seg, to) }); err != nil {
 			return err
 		}
 	}

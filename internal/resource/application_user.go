@@ -1,6 +1,10 @@
 package resource
 
-import "strings"
+import (
+	"cmp"
+	"iter"
+	"strings"
+)
 
 // ApplicationPrefix starts the user name of an application token, which is app:ROLE:SUBJECT. A role's
 // name has no colon, so no subject yields a user of another role or login method.
@@ -15,4 +19,16 @@ func application(user string) string {
 		return ""
 	}
 	return user[:len(ApplicationPrefix)+len(role)]
+}
+
+// groupOf returns the name under which a user competes with unrelated users: its application, or else its own name.
+func groupOf(user string) string { return cmp.Or(application(user), user) }
+
+// userAndApplication yields the names for which a user's usage counts.
+func userAndApplication(user string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		if app := application(user); yield(user) && app != "" {
+			yield(app)
+		}
+	}
 }

@@ -159,7 +159,7 @@ func (p *Pool) busiestUser() (user string, busiest userLoad) {
 				l.add(userLoad{[]*Account{a}, bits.OnesCount64(a.activity), now - a.opened})
 			}
 		})
-		name := cmp.Or(application(u.name), u.name)
+		name := groupOf(u.name)
 		subjects[name] = append(subjects[name], l)
 	}
 	for name, loads := range subjects {

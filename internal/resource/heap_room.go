@@ -136,7 +136,7 @@ func (p *Pool) reclaimHeap(a *Account, heap heapState) heapState {
 		var freed int64
 		for need := int64(heap.live-heap.full()) + heapCheckBytes; freed < need && ctx.Err() == nil; {
 			victim := p.victim(a)
-			if victim == nil || victim.user == "" || victim.user == a.user || victim.overdue() || victim.owner.used.Load() <= p.size/heavyUserShare {
+			if victim == nil || victim.user == "" || victim.user == a.user || victim.overdue() || victim.owner.groupUsed() <= p.size/heavyUserShare {
 				break
 			}
 			freed += victim.evictAndWait(ctx, heapFullError())

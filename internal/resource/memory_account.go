@@ -159,7 +159,7 @@ func (a *Account) take(n int64) error {
 // count adds n to the bytes of the account and of its user, and returns those of the account.
 func (a *Account) count(n int64) int64 {
 	if a.owner != nil {
-		a.owner.used.Add(n)
+		a.owner.count(n)
 	}
 	return a.used.Add(n)
 }
@@ -281,7 +281,7 @@ func (a *Account) releaseAll() {
 		a.pool.charged.Add(-charged)
 	}
 	if n := a.used.Swap(0); a.pool != nil {
-		a.owner.used.Add(-n)
+		a.owner.count(-n)
 		a.pool.release(n)
 	}
 }

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,7 +17,8 @@ import (
 //
 // When the pool is exhausted, the largest statement is canceled, not the one that happens to
 // allocate. Smaller statements wait for its memory. The largest statement is chosen among those of
-// the user who holds the most, so that a user cannot displace others with many small statements.
+// the user who holds the most, so that a user cannot displace others with many small statements. An application
+// counts as one user, and loses the statements of the subject who holds the most.
 type Pool struct {
 	size int64
 	used atomic.Int64
@@ -30,9 +32,10 @@ type Pool struct {
 	// heapRefused is true if a reservation has failed for lack of room in the heap since the heap guard's last check.
 	heapRefused atomic.Bool
 
-	mu     sync.Mutex
-	byUser map[string]*userMemory
-	held   int64 // bytes taken by Hold
+	mu            sync.Mutex
+	byUser        map[string]*userMemory
+	byApplication map[string]*applicationMemory
+	held          int64 // bytes taken by Hold
 
 	// freed wakes the statements that wait for memory. If there are any when memory is released,
 	// the channel is closed and replaced.
@@ -51,7 +54,7 @@ type Pool struct {
 
 // NewPool returns a pool of size bytes.
 func NewPool(size int64) *Pool {
-	p := &Pool{size: size, byUser: map[string]*userMemory{}, reclaimTimeout: 5 * time.Second}
+	p := &Pool{size: size, byUser: map[string]*userMemory{}, byApplication: map[string]*applicationMemory{}, reclaimTimeout: 5 * time.Second}
 	p.builds, p.urgentBuild = semaphore.NewWeighted(p.buildBudget()), semaphore.NewWeighted(1)
 	p.freed.Store(new(make(chan struct{})))
 	return p
@@ -170,9 +173,14 @@ func (p *Pool) takeWithin(limit, n int64) bool {
 const lightUserShare, overdraftShare = 128, 32
 
 // overdraw takes n bytes from the exhausted pool if the user of a holds very little. That user's small query
-// would otherwise wait for each allocation behind all statements of the user who has exhausted the pool.
+// would otherwise wait for each allocation behind all statements of the user who has exhausted the pool. Each of
+// an application's many subjects can be light, so they leave half of the overdraft to other users.
 func (p *Pool) overdraw(a *Account, n int64) bool {
-	return p.isLight(a) && p.takeWithin(p.size+p.forced.Load()+p.size/overdraftShare, n)
+	overdraft := p.size / overdraftShare
+	if application(a.user) != "" {
+		overdraft /= 2
+	}
+	return p.isLight(a) && p.takeWithin(p.size+p.forced.Load()+overdraft, n)
 }
 
 // isLight reports whether the user of a holds very little memory, including the reservations in progress.
@@ -258,9 +266,9 @@ func (p *Pool) takeFromGarbage(a *Account, n int64) bool {
 
 // largest returns the largest account of the user who holds the most, or nil if the pool has no accounts.
 func (p *Pool) largest() (largest *Account) {
-	most := int64(-1)
+	most := [2]int64{-1}
 	for _, u := range p.users() {
-		if share := u.share(); share > most {
+		if share := u.share(); slices.Compare(share[:], most[:]) > 0 {
 			if a := u.largest(); a != nil {
 				largest, most = a, share
 			}

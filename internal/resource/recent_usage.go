@@ -19,7 +19,7 @@ const usageHalfLife = 250 * time.Millisecond
 // is ready to use.
 type recentUsage struct {
 	backlogs, queries time.Duration            // the work of each class that held a slot
-	byUser            map[string]time.Duration // all work of queries
+	byUser            map[string]time.Duration // all work of queries, and the sum of each application
 	decayed           time.Time
 }
 
@@ -41,7 +41,9 @@ func (r *recentUsage) addForUser(user string, work time.Duration, now time.Time)
 	if r.byUser == nil {
 		r.byUser = map[string]time.Duration{}
 	}
-	r.byUser[user] += work
+	for name := range userAndApplication(user) {
+		r.byUser[name] += work
+	}
 }
 
 func (r *recentUsage) decay(now time.Time) {
@@ -57,19 +59,25 @@ func (r *recentUsage) decay(now time.Time) {
 	}
 }
 
-// isHeavy reports whether the user of t has recently kept more than about one core busy.
-func (r *recentUsage) isHeavy(t tenant) bool { return r.byUser[t.user] > 2*usageHalfLife }
+// isHeavy reports whether the user of t, or its application, has recently kept more than about one core busy.
+func (r *recentUsage) isHeavy(t tenant) bool { return r.byUser[groupOf(t.user)] > 2*usageHalfLife }
 
 // rank orders tenants: the lowest should run next. Consumers never have the same rank as queries. Users are
-// bucketed by powers of two, so that the shorter query wins among users with similar usage.
+// bucketed by powers of two, so that the shorter query wins among users with similar usage. An application ranks
+// as one user, and its subjects by their own usage within that rank.
 func (r *recentUsage) rank(t tenant) int {
-	const first, last = -1, 64
+	const buckets = 64
+	const first, last = -1, buckets * buckets
 	switch {
 	case !t.backlog:
-		return bits.Len64(uint64(r.byUser[t.user] / time.Millisecond))
+		return r.bucket(groupOf(t.user))*buckets + r.bucket(t.user)
 	case r.backlogs < r.queries:
 		return first
 	default:
 		return last
 	}
+}
+
+func (r *recentUsage) bucket(name string) int {
+	return bits.Len64(uint64(r.byUser[name] / time.Millisecond))
 }

@@ -10,13 +10,14 @@ func FairShare(limit, others int64) int64 {
 	return left - left/4
 }
 
-// SharedLimit divides a resource that cannot be reclaimed among users, by FairShare. It is safe for concurrent use.
+// SharedLimit divides a resource that cannot be reclaimed among users, by FairShare. An application gets the
+// share of one user, which its subjects divide by the same rule. It is safe for concurrent use.
 type SharedLimit struct {
 	Limit int64 // must not change after the first Take
 
 	mu     sync.Mutex // guards the fields below
 	used   int64
-	byUser map[string]int64
+	byUser map[string]int64 // also has the sum of each application
 }
 
 // shareDetail explains a failure of Take to the client.
@@ -29,21 +30,34 @@ func (l *SharedLimit) Take(user string, n int64) bool {
 	if l.byUser[user]+n > l.share(user) {
 		return false
 	}
+	l.add(user, n)
+	return true
+}
+
+// add adds n units to a user. The caller holds l.mu.
+func (l *SharedLimit) add(user string, n int64) {
 	if l.byUser == nil {
 		l.byUser = map[string]int64{}
 	}
-	l.byUser[user] += n
 	l.used += n
-	return true
+	for name := range userAndApplication(user) {
+		if l.byUser[name] += n; l.byUser[name] == 0 {
+			delete(l.byUser, name)
+		}
+	}
 }
 
 // share returns how much a user may hold. The caller holds l.mu.
 func (l *SharedLimit) share(user string) int64 {
-	others := l.used - l.byUser[user]
-	if user == "" {
-		return l.Limit - others
+	limit, used := l.Limit, l.used
+	if app := application(user); app != "" {
+		limit, used = FairShare(limit, used-l.byUser[app]), l.byUser[app]
 	}
-	return FairShare(l.Limit, others)
+	others := used - l.byUser[user]
+	if user == "" {
+		return limit - others
+	}
+	return FairShare(limit, others)
 }
 
 // NearlyFull reports whether a user holds more than seven eighths of the user's share.
@@ -58,12 +72,7 @@ func (l *SharedLimit) NearlyFull(user string) bool {
 func (l *SharedLimit) Release(user string, n int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.used -= n
-	if l.byUser[user] == n {
-		delete(l.byUser, user)
-	} else {
-		l.byUser[user] -= n
-	}
+	l.add(user, -n)
 }
 
 // Used returns the units that all users hold.

@@ -15,11 +15,33 @@ type userMemory struct {
 	name string
 	used atomic.Int64 // the sum of Account.used
 	open int          // the number of accounts, guarded by Pool.mu
+	// application is shared by the subjects of an application, and nil for other users.
+	application *applicationMemory
 	// awaited is the part of used that the user's sessions are still waiting for.
 	awaited atomic.Int64
 
 	mu       sync.Mutex
 	accounts map[*Account]struct{}
+}
+
+type applicationMemory struct {
+	used     atomic.Int64
+	subjects int // those with open accounts, guarded by Pool.mu
+}
+
+// count adds n to the bytes of the user and of the user's application.
+func (u *userMemory) count(n int64) {
+	if u.used.Add(n); u.application != nil {
+		u.application.used.Add(n)
+	}
+}
+
+// groupUsed returns the bytes of the user's application, or else those of the user.
+func (u *userMemory) groupUsed() int64 {
+	if u.application != nil {
+		return u.application.used.Load()
+	}
+	return u.used.Load()
 }
 
 func (u *userMemory) add(a *Account) {
@@ -53,13 +75,13 @@ func (u *userMemory) largest() (largest *Account) {
 	return largest
 }
 
-// share returns the bytes by which users are ranked for cancellation. Accounts without a user are unrelated, so
-// only the largest one counts.
-func (u *userMemory) share() int64 {
+// share returns the bytes by which users are ranked for cancellation: first those of the user's group (see groupOf), and
+// then the user's own. Accounts without a user are unrelated, so only the largest one counts.
+func (u *userMemory) share() [2]int64 {
 	if u.name == "" {
-		return u.largest().Used()
+		return [2]int64{u.largest().Used()}
 	}
-	return u.used.Load()
+	return [2]int64{u.groupUsed(), u.used.Load()}
 }
 
 // open adds a to the pool, which may be nil.
@@ -73,8 +95,7 @@ func (p *Pool) open(a *Account) *Account {
 	p.mu.Lock()
 	u := p.byUser[a.user]
 	if u == nil {
-		u = &userMemory{name: a.user, accounts: map[*Account]struct{}{}}
-		p.byUser[a.user] = u
+		u = p.addUser(a.user)
 	}
 	u.open++
 	p.mu.Unlock()
@@ -91,7 +112,31 @@ func (p *Pool) leave(a *Account) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if a.owner.open--; a.owner.open == 0 {
-		delete(p.byUser, a.user)
+		p.removeUser(a.owner)
+	}
+}
+
+// addUser registers a user who has no open accounts. The caller holds p.mu.
+func (p *Pool) addUser(name string) *userMemory {
+	u := &userMemory{name: name, accounts: map[*Account]struct{}{}}
+	p.byUser[name] = u
+	if app := application(name); app != "" {
+		if p.byApplication[app] == nil {
+			p.byApplication[app] = &applicationMemory{}
+		}
+		u.application = p.byApplication[app]
+		u.application.subjects++
+	}
+	return u
+}
+
+// removeUser undoes addUser. The caller holds p.mu.
+func (p *Pool) removeUser(u *userMemory) {
+	delete(p.byUser, u.name)
+	if u.application != nil {
+		if u.application.subjects--; u.application.subjects == 0 {
+			delete(p.byApplication, application(u.name))
+		}
 	}
 }
 

@@ -11,6 +11,8 @@ const (
 	memoryPerConnection = 1 << 20
 	// maxUserConnections caps one user's connections to a listener, however much memory the process has.
 	maxUserConnections = 1000
+	// fewConnections is how many connections a group can open even while displaced requests are slow to end.
+	fewConnections = 8
 )
 
 // connectionOwner identifies whose share a connection uses. The zero value is an administrator, who has no limit.
@@ -54,7 +56,8 @@ func newConnectionCounts(memoryBytes, files int64) *connectionCounts {
 // take counts a connection, or returns a nil entry if there is no room. The caller must interrupt displaced, if it is not nil.
 // That connection counts until it is released, because its request keeps memory until then.
 func (c *connectionCounts) take(conn *pendingConn, o connectionOwner) (entry *countedConn, displaced *pendingConn) {
-	if c.byUser[o] >= min(c.limit/2, maxUserConnections) || c.open.Len() > c.limit+c.limit/8 {
+	overfull := c.open.Len() > c.limit+c.limit/8
+	if c.byUser[o] >= min(c.limit/2, maxUserConnections) || overfull && c.byGroup[o.group()] >= fewConnections {
 		return nil, nil
 	}
 	if c.open.Len() >= c.limit {

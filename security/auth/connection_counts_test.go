@@ -1,8 +1,11 @@
 package auth
 
 import (
+	"net"
 	"strconv"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // connect counts a busy connection of o, releases the one that it displaces, and reports whether there was room.
@@ -87,4 +90,32 @@ func TestDisplacedConnectionsCountUntilTheyEnd(t *testing.T) {
 	if n := c.open.Len(); n > 140 {
 		t.Errorf("%d connections are open", n)
 	}
+	if entry, _ := c.take(&pendingConn{}, connectionOwner{user: "ann"}); entry == nil {
+		t.Error("displaced connections lock another user out")
+	}
+}
+
+// The HTTP server stops reading from a connection during a request once the client has sent more data, so it does not
+// notice that the connection has been closed.
+func TestClosingAConnectionCancelsItsRequest(t *testing.T) {
+	f := func(name string, end func(l *PreAuthLimiter, pc *pendingConn)) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			l := NewPreAuthLimiter(1)
+			c, _ := net.Pipe()
+			pc := &pendingConn{Conn: c, slot: l.Acquire(c), throttle: newConnThrottle()}
+			defer pc.Close()
+			ctx := ConnContext(t.Context(), pc)
+			end(l, pc)
+			if synctest.Wait(); ctx.Err() == nil {
+				t.Errorf("the request continues after %s", name)
+			}
+		})
+	}
+	f("displacement", func(_ *PreAuthLimiter, pc *pendingConn) { pc.interrupt() })
+	f("the timeout", func(*PreAuthLimiter, *pendingConn) { time.Sleep(PreAuthTimeout) })
+	f("eviction", func(l *PreAuthLimiter, _ *pendingConn) {
+		c, _ := net.Pipe()
+		l.Acquire(c).Release()
+	})
 }

@@ -48,6 +48,9 @@ type Slot struct {
 	conn    net.Conn
 	from    string
 	timeout *time.Timer
+	// open ends when this side closes the connection.
+	open    context.Context
+	endOpen context.CancelFunc
 
 	// limiter.mu guards the fields below.
 	at      *list.Element // position in limiter.pending; nil once the slot is released
@@ -74,10 +77,18 @@ func NewPreAuthLimiter(slots int) *PreAuthLimiter {
 // Acquire assigns c a slot. The caller must release it when closing c.
 func (l *PreAuthLimiter) Acquire(c net.Conn) *Slot {
 	s := &Slot{limiter: l, conn: c, from: network(c.RemoteAddr().String())}
+	s.open, s.endOpen = context.WithCancel(context.Background())
 	if out := l.insert(s); out != nil {
-		out.conn.Close()
+		out.closeConn()
 	}
 	return s
+}
+
+// closeConn closes the connection and cancels its HTTP request. The HTTP server may not be reading from the
+// connection, so the request would otherwise continue, outside all limits on connections.
+func (s *Slot) closeConn() error {
+	s.endOpen()
+	return s.conn.Close()
 }
 
 // insert adds s and returns the evicted slot, if any.
@@ -96,7 +107,7 @@ func (l *PreAuthLimiter) insert(s *Slot) (out *Slot) {
 	s.at = l.pending.PushBack(s)
 	s.timeout = time.AfterFunc(PreAuthTimeout, func() {
 		if s.Release() {
-			s.conn.Close()
+			s.closeConn()
 		}
 	})
 	return out
@@ -235,10 +246,10 @@ func (pc *pendingConn) Close() error {
 	return pc.interrupt()
 }
 
-// interrupt makes all reads and writes fail, so that the server closes the connection.
+// interrupt makes all reads and writes fail and cancels the request, so that the server closes the connection.
 func (pc *pendingConn) interrupt() error {
 	pc.throttle.setDeadline(time.Now())
-	return pc.Conn.Close()
+	return pc.slot.closeConn()
 }
 
 // admit counts the connection against the user of its first login, and releases its slot. It returns
@@ -278,6 +289,8 @@ type pendingConnKey struct{}
 // ConnContext is the http.Server.ConnContext hook for a PreAuthLimiter's listener.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if pc, ok := c.(*pendingConn); ok {
+		ctx, cancel := context.WithCancel(ctx)
+		context.AfterFunc(pc.slot.open, cancel)
 		return context.WithValue(ctx, pendingConnKey{}, pc)
 	}
 	return ctx

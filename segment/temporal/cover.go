@@ -1,14 +1,12 @@
 package temporal
 
-import "slices"
-
 // cover is the interval set covered by the newer events of a key, as sorted disjoint spans. A
 // single span is stored inline because the events of most keys are contiguous.
 type cover struct {
 	// one holds the span if the set has exactly one. It is empty if the set is empty or has moved
-	// to the slice more.
+	// to more.
 	one  Span
-	more []Span
+	more spanBuffer
 	// last is the index of the most recently changed span. The next search tries it first, because
 	// events tend to arrive in time order.
 	last int
@@ -16,7 +14,7 @@ type cover struct {
 
 // take adds s to the cover and appends to dst the parts of s that were not covered before.
 func (c *cover) take(s Span, dst []Span) []Span {
-	if len(c.more) > 0 {
+	if c.more.n > 0 {
 		return c.takeMore(s, dst)
 	}
 	switch o := c.one; {
@@ -32,16 +30,17 @@ func (c *cover) take(s Span, dst []Span) []Span {
 	case o.From <= s.From && s.To <= o.To:
 		return dst
 	}
-	c.more, c.one = append(c.more, c.one), Span{}
+	c.more.replace(0, 0, c.one)
+	c.one = Span{}
 	return c.takeMore(s, dst)
 }
 
 func (c *cover) takeMore(s Span, dst []Span) []Span {
-	// Find the spans c.more[lo:hi] that overlap or are adjacent to s.
+	// Find the spans [lo, hi) that overlap or are adjacent to s.
 	lo := c.find(s.From)
 	hi, at, whole := lo, s.From, s
-	for ; hi < len(c.more) && c.more[hi].From <= s.To; hi++ {
-		o := c.more[hi]
+	for ; hi < c.more.n && c.more.at(hi).From <= s.To; hi++ {
+		o := *c.more.at(hi)
 		if at < o.From {
 			dst = append(dst, Span{at, o.From})
 		}
@@ -51,10 +50,9 @@ func (c *cover) takeMore(s Span, dst []Span) []Span {
 	if at < s.To {
 		dst = append(dst, Span{at, s.To})
 	}
-	if hi == lo+1 {
-		c.more[lo] = whole
-	} else if c.more = slices.Replace(c.more, lo, hi, whole); len(c.more) == 1 {
-		c.one, c.more = c.more[0], c.more[:0]
+	if c.more.replace(lo, hi, whole); c.more.n == 1 {
+		c.one = whole
+		c.more.clear()
 	}
 	c.last = lo
 	return dst
@@ -64,17 +62,17 @@ func (c *cover) takeMore(s Span, dst []Span) []Span {
 // to avoid cache misses.
 func (c *cover) find(from int64) int {
 	const near = 3
-	if i := c.last; i < len(c.more) && c.more[i].To >= from {
+	if i := c.last; i < c.more.n && c.more.at(i).To >= from {
 		for range near {
-			if i == 0 || c.more[i-1].To < from {
+			if i == 0 || c.more.at(i-1).To < from {
 				return i
 			}
 			i--
 		}
 	}
-	lo, hi := 0, len(c.more)
+	lo, hi := 0, c.more.n
 	for lo < hi {
-		if mid := int(uint(lo+hi) >> 1); c.more[mid].To < from {
+		if mid := int(uint(lo+hi) >> 1); c.more.at(mid).To < from {
 			lo = mid + 1
 		} else {
 			hi = mid

@@ -26,56 +26,61 @@ type coverSet struct {
 	err error
 }
 
-// spanList locates one key's list of n spans in a coverSet's chunks. The list's capacity is
-// 1<<class. hint is the index at which the next search starts (see cover.last).
+// spanList locates one key's spanBuffer in a coverSet's chunks. The list's capacity is 1<<class.
 type spanList struct {
-	place   int64 // start of the list: index in coverSet.chunks<<32 | offset in that chunk
-	class   int
-	n, hint int
+	chunk, offset, class int
+	n, gap               int // see spanBuffer
+	hint                 int // see cover.last
 }
+
+// The widths of the fields of a packed spanList. A list that is larger than a regular chunk has its own, at offset 0.
+const classBits, hintBits, offsetBits, gapBits = 5, 20, 20, 32
 
 // pack encodes l as a Span with From > To, which distinguishes it from a real interval.
-func (l spanList) pack() Span {
-	return Span{l.place<<5 | int64(l.class), ^(int64(l.n)<<32 | int64(l.hint))}
+func (l *spanList) pack() Span {
+	place, hint := int64(l.chunk)<<offsetBits|int64(l.offset), int64(min(l.hint, 1<<hintBits-1))
+	return Span{(place<<hintBits|hint)<<classBits | int64(l.class), ^(int64(l.n)<<gapBits | int64(l.gap))}
 }
 
-func unpackList(s Span) spanList {
-	return spanList{s.From >> 5, int(s.From & 31), int(^s.To >> 32), int(uint32(^s.To))}
+// unpack undoes pack.
+func (l *spanList) unpack(s Span) {
+	low := func(v int64, bits int) int { return int(v & (1<<bits - 1)) }
+	place := s.From >> (hintBits + classBits)
+	l.chunk, l.offset, l.class = int(place>>offsetBits), low(place, offsetBits), low(s.From, classBits)
+	l.n, l.gap, l.hint = int(^s.To>>gapBits), low(^s.To, gapBits), low(s.From>>classBits, hintBits)
 }
 
-func (c *coverSet) spans(l spanList) []Span {
-	return c.chunks[l.place>>32][uint32(l.place):][: l.n : 1<<l.class]
-}
+func (c *coverSet) slots(l *spanList) []Span { return c.chunks[l.chunk][l.offset:][:1<<l.class] }
 
 // take adds a span to a key's covered intervals and returns the parts that were not covered before.
 // See cover.take.
 func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 	at := &c.keys[key]
 	if at.From <= at.To {
-		one := cover{one: *at, more: c.pair[:0]}
-		switch dst = one.take(s, dst); len(one.more) {
-		case 0:
+		one := cover{one: *at, more: spanBuffer{slots: c.pair[:]}}
+		if dst = one.take(s, dst); one.more.n == 0 {
 			*at = one.one
-		case 1:
-			*at = one.more[0]
-		default:
-			*at = c.store(one.more, 2).pack()
+		} else {
+			l := c.store(one.more, 2)
+			*at = l.pack()
 		}
 		return dst
 	}
 	if c.err != nil {
 		return dst
 	}
-	l := unpackList(*at)
+	var l spanList
+	l.unpack(*at)
 	if l.n == 1<<l.class {
 		// Grow the full list now: takeMore may add one span, and must not reallocate the list.
 		full := l
-		if l = c.store(c.spans(full), full.class+1); c.err != nil {
+		if l = c.store(spanBuffer{c.slots(&full), full.n, full.gap}, full.class+1); c.err != nil {
 			return dst
 		}
 		c.recycle(full)
 	}
-	many := cover{more: c.spans(l), last: l.hint}
+	var many cover // a composite literal would be copied, which makes take much slower
+	many.more.slots, many.more.n, many.more.gap, many.last = c.slots(&l), l.n, l.gap, l.hint
 	if l.n > maxUnreservedParts {
 		// The list may have spilled, and s may span all of its gaps.
 		if n := many.find(s.To) - many.find(s.From) + 2; n > cap(dst)-len(dst) {
@@ -86,12 +91,12 @@ func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 			dst = slices.Grow(dst, n)
 		}
 	}
-	if dst = many.takeMore(s, dst); len(many.more) == 0 {
+	if dst = many.takeMore(s, dst); many.more.n == 0 {
 		*at = many.one
 		c.recycle(l)
 		return dst
 	}
-	l.n, l.hint = len(many.more), many.last
+	l.n, l.gap, l.hint = many.more.n, many.more.gap, many.last
 	*at = l.pack()
 	return dst
 }
@@ -99,33 +104,33 @@ func (c *coverSet) take(key uint32, s Span, dst []Span) []Span {
 // maxUnreservedParts is the length of a list up to which take does not reserve its result.
 const maxUnreservedParts = 1 << 14
 
-// Chunks double in size from minChunkSpans, up to chunkDoublings times.
-const minChunkSpans, chunkDoublings = 16, 16
+// Chunks double in size from 1<<minChunkBits spans, until a packed offset can just address them.
+const minChunkBits = 4
 
 // store copies spans to a new list of the given size class, or sets c.err.
-func (c *coverSet) store(spans []Span, class int) (l spanList) {
+func (c *coverSet) store(spans spanBuffer, class int) (l spanList) {
 	switch size := 1 << class; {
 	case c.err != nil:
 		return l
 	case c.unused[class] != Span{}:
-		l = unpackList(c.unused[class])
-		c.unused[class] = c.spans(l)[0]
+		l.unpack(c.unused[class])
+		c.unused[class] = c.slots(&l)[0]
 	default:
 		if n := len(c.chunks); n == 0 || c.used+size > len(c.chunks[n-1]) {
 			var chunk []Span
-			if chunk, c.err = temporary[Span](c.r, max(size, minChunkSpans<<min(n, chunkDoublings))); c.err != nil {
+			if chunk, c.err = temporary[Span](c.r, max(size, 1<<min(minChunkBits+n, offsetBits))); c.err != nil {
 				return l
 			}
 			c.chunks, c.used = append(c.chunks, chunk), 0
 		}
-		l = spanList{place: int64(len(c.chunks)-1)<<32 | int64(c.used), class: class}
+		l = spanList{chunk: len(c.chunks) - 1, offset: c.used, class: class}
 		c.used += size
 	}
-	l.n, l.hint = len(spans), 0
-	copy(c.spans(l), spans)
+	l.n, l.gap, l.hint = spans.n, spans.gap, 0
+	spans.moveTo(c.slots(&l))
 	return l
 }
 
 func (c *coverSet) recycle(l spanList) {
-	c.spans(l)[0], c.unused[l.class] = c.unused[l.class], l.pack()
+	c.slots(&l)[0], c.unused[l.class] = c.unused[l.class], l.pack()
 }

@@ -199,11 +199,11 @@ func (s Span) intersects(o Span) bool { return s.overlaps(o.From, o.To) }
 
 // intersects reports whether any part of s is covered.
 func (c *cover) intersects(s Span) bool {
-	if len(c.more) == 0 {
+	if c.more.n == 0 {
 		return c.one.From < c.one.To && c.one.intersects(s)
 	}
-	for i := c.find(s.From); i < len(c.more) && c.more[i].From < s.To; i++ {
-		if c.more[i].intersects(s) {
+	for i := c.find(s.From); i < c.more.n && c.more.at(i).From < s.To; i++ {
+		if c.more.at(i).intersects(s) {
 			return true
 		}
 	}

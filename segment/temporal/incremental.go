@@ -95,7 +95,7 @@ func (r *resolver) walkKeys(keys []uint32, walks []walk) error {
 	var parts []Span
 	for i, e := range slices.Backward(events) {
 		if i == len(events)-1 || events[i+1].key != e.key {
-			c = cover{more: c.more[:0]} // reuse the previous key's buffer
+			c = cover{more: spanBuffer{slots: c.more.slots}} // reuse the previous key's buffer
 		}
 		if err := r.poll(); err != nil {
 			return err

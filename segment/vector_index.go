@@ -13,8 +13,8 @@ type VectorIndexed interface {
 
 // VectorIndex is an approximate nearest neighbor index. It is safe for concurrent use.
 type VectorIndex interface {
-	// Nearest runs a search. ok is false if the index uses a different distance function or cannot
-	// represent the query vector.
+	// Nearest runs a search. ok is false if the index uses a different distance function, cannot
+	// represent the query vector, or has been abandoned.
 	Nearest(s *VectorSearch) (found VectorMatches, ok bool)
 }
 

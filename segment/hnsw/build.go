@@ -104,23 +104,24 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	slices.SortFunc(high, func(x, y uint32) int {
 		return cmp.Or(cmp.Compare(b.height(y), b.height(x)), cmp.Compare(mix(x), mix(y)))
 	})
-	if err := each(ctx, high, b.insert); err != nil {
+	insert := func(doc uint32) { b.insert(ctx, doc) }
+	if err := each(ctx, high, insert); err != nil {
 		return err
 	}
 	if err := b.sortByRegion(ctx, low); err != nil {
 		return err
 	}
-	return each(ctx, low, b.insert)
+	return each(ctx, low, insert)
 }
 
 func each(ctx context.Context, docs []uint32, f func(uint32)) error {
-	for i, doc := range docs {
-		if i%16 == 0 && ctx.Err() != nil {
-			return ctx.Err()
+	for _, doc := range docs {
+		if ctx.Err() != nil {
+			break
 		}
 		f(doc)
 	}
-	return nil
+	return ctx.Err()
 }
 
 // sortByRegion sorts documents by their nearest layer 2 node, so that consecutive insertions have good
@@ -197,8 +198,9 @@ func mix(n uint32) uint64 {
 	return x ^ x>>31
 }
 
-// insert links a node with its neighbours in each of its layers.
-func (b *Builder) insert(doc uint32) {
+// insert links a node with its neighbours in each of its layers. It stops early if ctx ends: among equidistant vectors,
+// each link compares all pairs of a node's neighbors, so one insertion with hundreds of links can take minutes.
+func (b *Builder) insert(ctx context.Context, doc uint32) {
 	if b.entry == none {
 		b.entry = doc
 		return
@@ -212,6 +214,9 @@ func (b *Builder) insert(doc uint32) {
 		b.chosen = b.choose(b.near, b.links, b.chosen[:0])
 		copy(b.list(doc, layer), b.chosen)
 		for _, other := range b.chosen {
+			if ctx.Err() != nil {
+				return
+			}
 			b.link(other, doc, layer)
 		}
 	}

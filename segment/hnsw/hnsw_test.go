@@ -244,6 +244,35 @@ func TestBuildCancellation(t *testing.T) {
 	}
 }
 
+// canceledAfter is a context that ends after a number of checks.
+type canceledAfter struct {
+	context.Context
+	checks int
+}
+
+func (c *canceledAfter) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestInsertionIsCanceledBetweenLinks(t *testing.T) {
+	vectors := make([][]float32, 9) // equidistant, so that a node is linked with all others
+	for i := range vectors {
+		vectors[i] = make([]float32, len(vectors))
+		vectors[i][i] = 1
+	}
+	first, last := hnswtest.Column(vectors[:8]), hnswtest.Column(vectors[8:])
+	b := NewBuilder(schema.VectorIndexConfig{Distance: schema.DistanceL2, Links: 64}, hnswtest.Column(vectors))
+	if err := b.Add(t.Context(), first); err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Add(&canceledAfter{t.Context(), 4}, last); !errors.Is(err, context.Canceled) {
+		t.Errorf("error %v", err)
+	}
+}
+
 // seed returns a graph with several layers, duplicates and unindexable documents.
 func seed(tb testing.TB) (buf []byte, docs uint32) {
 	vectors := hnswtest.NewClusters(2, 3, 1).Draw(100, 1)

@@ -2,6 +2,7 @@ package mutable
 
 import (
 	"context"
+	"errors"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,9 @@ const (
 	vectorLag = 32
 	// vectorStep is the number of rows inserted per acquisition of the write lock.
 	vectorStep = 8
+	// A step normally takes milliseconds, and searches wait for it without being interruptible. An index whose step or first
+	// batch takes longer than this is abandoned, and queries scan the column.
+	vectorStepTimeout, vectorStartTimeout = 3 * time.Second, 30 * time.Second
 	// vectorHeadroom is about the most that package hnsw allocates beyond a multiple of the vectors' size.
 	vectorHeadroom = 128 << 20
 )
@@ -41,7 +45,7 @@ type growingVectors struct {
 	bytes *atomic.Int64 // outlives the index, for its cleanup
 
 	mu    sync.RWMutex
-	graph *hnsw.Builder // the HNSW index; nil until the first rows are indexed
+	graph *hnsw.Builder // the HNSW index; nil until the first rows are indexed, and after a timeout
 }
 
 func newGrowingVectors(s *Segment, f *schema.Field) *growingVectors {
@@ -66,7 +70,7 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 	}
 	docs := x.docs.Load()
 	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
-		// Indexing stops permanently after a read error, or if too few rows have a vector
+		// Indexing stops permanently after a read error or a timeout, or if too few rows have a vector
 		// (hnsw.ErrSparse). The error is dropped, because queries then scan the unindexed rows and
 		// report any read error themselves.
 		extend := func() error { return segment.Guard(func() error { return x.extend(c) }) }
@@ -82,6 +86,9 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 func (x *growingVectors) Nearest(s *segment.VectorSearch) (segment.VectorMatches, bool) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
+	if x.graph == nil {
+		return segment.VectorMatches{}, false
+	}
 	return x.graph.Nearest(s)
 }
 
@@ -98,30 +105,35 @@ func (x *growingVectors) extend(c *Column) error {
 	start := time.Now()
 	var rows column.Vector
 	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load() && time.Since(start) < maxTime; from = x.docs.Load() {
-		n := vectorStep
+		n, timeout := vectorStep, vectorStepTimeout
 		if from == 0 {
 			// A large batch holds the write lock for longer, but no search uses the index yet.
-			n = vectorStart
+			n, timeout = vectorStart, vectorStartTimeout
 		}
 		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
 			return err
 		}
-		if err := x.add(&rows); err != nil {
+		if err := x.add(&rows, timeout); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (x *growingVectors) add(rows *column.Vector) error {
+func (x *growingVectors) add(rows *column.Vector, timeout time.Duration) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.graph == nil {
 		x.graph = hnsw.NewBuilder(x.config, rows)
 	}
-	err := x.graph.Add(context.Background(), rows)
-	x.docs.Store(x.graph.Docs())
-	bytes := x.graph.Bytes()
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	err := x.graph.Add(ctx, rows)
+	docs, bytes := x.graph.Docs(), x.graph.Bytes()
+	if errors.Is(err, context.DeadlineExceeded) {
+		x.graph, docs, bytes = nil, 0, 0
+	}
+	x.docs.Store(docs)
 	lazyIndexes.bytes.Add(bytes - x.bytes.Swap(bytes))
 	return err
 }

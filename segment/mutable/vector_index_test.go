@@ -1,9 +1,13 @@
 package mutable
 
 import (
+	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -71,4 +75,19 @@ func TestVectorIndexFollowsQueries(t *testing.T) {
 		s.Seal()
 		covers(all, 3*vectorStart)
 	})
+}
+
+func TestSlowVectorIndexIsAbandoned(t *testing.T) {
+	x := &growingVectors{config: schema.VectorIndexConfig{Distance: schema.DistanceL2}, bytes: new(atomic.Int64)}
+	vectors := hnswtest.NewClusters(5, 4, 0.3).Draw(20, 1)
+	if err := x.add(hnswtest.Column(vectors[:10]), time.Hour); err != nil {
+		t.Fatal(err)
+	}
+	if err := x.add(hnswtest.Column(vectors[10:]), 0); !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("error %v", err)
+	}
+	_, ok := x.Nearest(&segment.VectorSearch{Vector: vectors[0], Distance: schema.DistanceL2, K: 1, Breadth: 20, Docs: 20})
+	if ok || x.docs.Load() != 0 || x.bytes.Load() != 0 {
+		t.Errorf("the index still has %d rows in %d bytes (searched: %t)", x.docs.Load(), x.bytes.Load(), ok)
+	}
 }

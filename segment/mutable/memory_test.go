@@ -1,14 +1,19 @@
 package mutable
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
+	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
 // eventTable is the table of the web-transactions demo.
@@ -87,6 +92,58 @@ func TestMemoryBound(t *testing.T) {
 	}
 	f("unique keys", demoTable(), unique, 30)
 	f("a few rows", demoTable(), []*column.Batch{demoBatch(0, 10)}, 2)
+}
+
+// Saved blocks must stay in their files, or else count in Bytes. They must also give back the same rows, and the same bytes
+// when they are saved again.
+func TestSavedBlocksTakeOnlyTheHeapThatTheyReport(t *testing.T) {
+	const copies = 500
+	for _, typ := range append(slices.Clip(allTypes), schema.Numeric.AsList().AsList()) {
+		table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "v", Type: typ}}}, Config: &schema.TableConfig{}}
+		s, err := New(Config{Table: table})
+		if err != nil {
+			t.Fatal(err)
+		}
+		rows := (&generator{typ: typ, nulls: 0.2}).batch(rand.New(rand.NewPCG(1, 1)), segment.BlockRows)
+		mustAppend(t, s, &column.Batch{N: rows.N, Cols: []*column.Vector{rows}})
+		mustCommit(t, s, Commit{})
+		saved := savedBlock(s)
+
+		before, reported, parts := heapBytes(), int64(0), make([]*part, copies)
+		for i := range parts {
+			r, _, _ := frame.Next(saved, false)
+			b, err := ReadBlock(r, table.Schema, nil, true)
+			if err != nil {
+				t.Fatal(err)
+			}
+			parts[i], reported = b.parts[0], reported+b.parts[0].held
+		}
+		if real := heapBytes() - before; real > 2*reported {
+			t.Errorf("%s: a saved block reports %d bytes, but takes %d", typ, reported/copies, real/copies)
+		}
+		runtime.KeepAlive(parts)
+
+		s.Adopt(map[int]*Block{0: images(t, s, s.Snapshot())[0]})
+		if !bytes.Equal(savedBlock(s), saved) {
+			t.Errorf("%s: the block differs when it is saved again", typ)
+		}
+		var got column.Vector
+		if col, _ := s.Snapshot().Column(1); col.Read(100, rows.N-100, &got) != nil {
+			t.Fatalf("%s: cannot read the block", typ)
+		}
+		for i := range got.N {
+			if a, b := got.Value(i), rows.Value(100+i); !same(a, b) {
+				t.Fatalf("%s: row %d is %v, want %v", typ, 100+i, a, b)
+			}
+		}
+	}
+}
+
+// savedBlock returns the frame of the first block of s.
+func savedBlock(s *Segment) []byte {
+	var w frame.Writer
+	s.Snapshot().PutBlock(&w, 0)
+	return encoding.AlignedCopy(w.Bytes())
 }
 
 func heapBytes() int64 {

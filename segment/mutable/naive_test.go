@@ -101,7 +101,7 @@ var allTypes = []schema.Type{
 	{ID: schema.TypeNumeric, Precision: 10, Scale: 2}, schema.Numeric, schema.Date, schema.Timestamp,
 	schema.Interval, schema.Text, schema.Symbol, schema.JSON, schema.UUID, schema.Bytea,
 	schema.Int64.AsList(), schema.Text.AsList(), schema.Bool.AsList(), schema.Float64.AsList(), schema.Date.AsList(),
-	schema.Numeric.AsList(), schema.UUID.AsList(),
+	schema.Numeric.AsList(), schema.UUID.AsList(), schema.Interval.AsList(),
 }
 
 // randomTable returns a table of n columns with generators for them.

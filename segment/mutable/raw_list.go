@@ -60,6 +60,11 @@ func concatLists(dst *column.Vector, parts []*column.Vector) {
 }
 
 func (l *listValues) gather(docs []uint32, base uint32, dst *column.Vector) {
+	gatherByRanges(l, docs, base, dst)
+}
+
+// gatherByRanges implements values.gather with values.read.
+func gatherByRanges(l values, docs []uint32, base uint32, dst *column.Vector) {
 	for len(docs) > 0 {
 		n := 1 // consecutive documents are read together
 		for n < len(docs) && docs[n] == docs[n-1]+1 {
@@ -74,19 +79,26 @@ func (l *listValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool 
 
 // appendLists appends lists [from, from+n) of src to dst.
 func appendLists(dst, src *column.Vector, from, n int) {
-	first, last := src.Offsets[from], src.Offsets[from+n]
-	shift := uint32(dst.Elems.N) - first
-	dst.Elems.Grow(int(last-first), 0)
-	appendRows(dst.Elems, src.Elems, int(first), int(last-first))
-	for _, end := range src.Offsets[from+1 : from+n+1] {
+	first, count := startLists(dst, src.Offsets[from:from+n+1])
+	appendRows(dst.Elems, src.Elems, first, count)
+}
+
+// startLists appends the lists that offsets delimit to dst. The caller must then append count elements to dst.Elems,
+// beginning with element first of the source.
+func startLists(dst *column.Vector, offsets []uint32) (first, count int) {
+	first, count = int(offsets[0]), int(offsets[len(offsets)-1]-offsets[0])
+	shift := uint32(dst.Elems.N) - offsets[0]
+	dst.Elems.Grow(count, 0)
+	for _, end := range offsets[1:] {
 		dst.Offsets = append(dst.Offsets, end+shift)
 	}
-	dst.N += n
+	dst.N += len(offsets) - 1
+	return first, count
 }
 
 // appendRows appends rows [from, from+n) of src, which has the same kind.
 func appendRows(dst, src *column.Vector, from, n int) {
-	at, to := dst.N, from+n
+	to := from + n
 	switch src.Kind() {
 	case schema.KindBool:
 		dst.Bools = append(dst.Bools, src.Bools[from:to]...)
@@ -110,12 +122,16 @@ func appendRows(dst, src *column.Vector, from, n int) {
 		dst.N -= n
 	}
 	dst.N += n
-	if !src.HasNulls() {
-		return
+	if src.HasNulls() {
+		copyNulls(dst, src.Nulls, from, n)
 	}
+}
+
+// copyNulls gives the last n rows of dst the NULLs [from, from+n) of nulls.
+func copyNulls(dst *column.Vector, nulls column.Bitmap, from, n int) {
 	for i := range n {
-		if src.Nulls.Get(from + i) {
-			dst.SetNull(at + i)
+		if nulls.Get(from + i) {
+			dst.SetNull(dst.N - n + i)
 		}
 	}
 }

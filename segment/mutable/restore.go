@@ -137,7 +137,7 @@ func (w *columnWriter) restoreDictionary(p *part, fresh *column.Vector, scratch 
 // reindex adds the restored block p to the column's inverted index, unless the posting lists that
 // were saved with p can be used. ids is scratch space for one block of dictionary IDs.
 //
-// Saved blocks take no heap, so no limit has covered an index that was configured after they were written. If
+// Saved blocks take almost no heap, so no limit has covered an index that was configured after they were written. If
 // lazyIndexes has no room, the column therefore goes without its index until the segment is sealed.
 func (w *columnWriter) reindex(p *part, ids []uint32, indexBytes *atomic.Int64) {
 	if w.chains == nil && p.post != nil {

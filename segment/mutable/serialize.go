@@ -100,6 +100,19 @@ func (z *zone) put(w *frame.Writer) {
 	w.Uint(math.Float64bits(z.maxFloat))
 }
 
+// descriptorBytes estimates the heap memory with which a saved part describes the data in its file. That adds up in
+// wide tables whose values compress well.
+func (p *part) descriptorBytes() int64 {
+	const partBytes, listBytes, pageSliceBytes = 320, 500, 24
+	switch v := p.vals.(type) {
+	case *pagedValues:
+		return partBytes + pageSliceBytes*int64(len(v.full))
+	case *listValues:
+		return partBytes + listBytes
+	}
+	return partBytes
+}
+
 // ReadBlock decodes a block written by PutBlock. The block points into the memory that r reads, so
 // it keeps a reference to file, the owner of that memory. If fresh is true, the data was just
 // written, and ReadBlock does not validate dictionary IDs and compressed pages.
@@ -122,7 +135,7 @@ func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block,
 		if err != nil {
 			return nil, err
 		}
-		p.file = file
+		p.file, p.held = file, p.descriptorBytes()
 		b.parts[i] = p
 	}
 	return b, r.Err()
@@ -158,19 +171,23 @@ func readZone(r *frame.Reader) *zone {
 	return &zone{minInt: r.Int(), maxInt: r.Int(), minFloat: math.Float64frombits(r.Uint()), maxFloat: math.Float64frombits(r.Uint())}
 }
 
-// readValues reads the raw values of a closed block.
+// readValues reads the raw values of a closed block. The result must alias the frame, because a copy would not count
+// toward any memory limit.
 func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 	switch t.Kind() {
 	case schema.KindInt32:
 		return openInts(r.Array(), int32Slot)
 	case schema.KindInt64:
 		return openInts(r.Array(), int64Slot)
-	case schema.KindBool:
-		return readCoded(r, boolCode)
-	case schema.KindDecimal:
-		return readCoded(r, decimalCode)
-	case schema.KindInterval:
-		return readCoded(r, intervalCode)
+	case schema.KindBool, schema.KindDecimal, schema.KindInterval:
+		return readCodedScalars(r, t, segment.BlockRows)
+	}
+	if isCodedList(t) {
+		v, err := readCodedVector(r, t)
+		if err == nil && v.n != segment.BlockRows {
+			return nil, segment.Corruptf("block has an invalid row count of %d", v.n)
+		}
+		return v, err
 	}
 	v, err := readVector(r, t)
 	if err != nil {
@@ -193,9 +210,21 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 	return &listValues{runs: []listRun{{vec: v}}}, nil
 }
 
-func readCoded[T any](r *frame.Reader, c *fixedCodec[T]) (values, error) {
+// readCodedScalars reads n values of a type that has a fixedCodec.
+func readCodedScalars(r *frame.Reader, t schema.Type, n int) (closedValues, error) {
+	switch t.Kind() {
+	case schema.KindBool:
+		return readCoded(r, boolCode, n)
+	case schema.KindDecimal:
+		return readCoded(r, decimalCode, n)
+	default:
+		return readCoded(r, intervalCode, n)
+	}
+}
+
+func readCoded[T any](r *frame.Reader, c *fixedCodec[T], n int) (closedValues, error) {
 	buf := r.Array()
-	if len(buf) != segment.BlockRows*c.size {
+	if len(buf) != n*c.size {
 		return nil, segment.Corruptf("invalid block size of %d bytes for %d-byte values", len(buf), c.size)
 	}
 	return &codedValues[T]{buf: buf, code: c}, nil

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -25,10 +26,8 @@ func (srv *Server) chargeRequest(rt *Route, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case rt.File:
 			httpmemory.Serve(nil, auth.User(r.Context()), w, r, next.ServeHTTP) // only throttles
-		case rt.Public: // the pool takes accounts without a user for unrelated work, and never adds them up
-			httpmemory.Serve(srv.Memory, auth.AnonymousUser, w, r, charged)
-		default:
-			httpmemory.Serve(srv.Memory, auth.User(r.Context()), w, r, charged)
+		default: // the pool takes accounts without a user for unrelated work, and never adds them up
+			httpmemory.Serve(srv.Memory, cmp.Or(auth.ResourceUser(r.Context()), auth.AnonymousUser), w, r, charged)
 		}
 	})
 }

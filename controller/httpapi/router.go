@@ -80,8 +80,10 @@ type Route struct {
 	// ReadOnly routes have no side effects, whatever their method.
 	Public, SelfService, ReadOnly bool
 	// CrossOrigin lets the pages of other origins call the route with a bearer token. If the route is
-	// also Public, its handler must verify a token in the path and ignore all other credentials.
+	// also Public, it must have VerifyLink, and its handler must ignore all other credentials.
 	CrossOrigin bool
+	// VerifyLink is middleware for a Public route that verifies a token in the path and calls auth.AdmitLink.
+	VerifyLink func(next http.Handler) http.Handler
 	// Ingests marks a route whose body has values of input records. It requires INSERT on the table in
 	// its path, and the audit log omits the body.
 	Ingests bool
@@ -149,6 +151,8 @@ func (ro *router) add(rt *Route) {
 	ro.srv.applyHybridRule(rt)
 	h := ro.srv.chargeRequest(rt, ro.srv.auditIntent(rt, ro.srv.handler(rt)))
 	switch {
+	case rt.VerifyLink != nil:
+		h = ro.syncedOnly(rt.VerifyLink(h))
 	case rt.Public:
 	case rt.mutates():
 		h = ro.syncedOnly(ro.srv.Gate.Users(ro.catchUpForWrite(ro.requirePrivilege(rt, h))))
@@ -212,9 +216,9 @@ func (srv *Server) handler(rt *Route) http.HandlerFunc {
 // respond calls the route's Handle function, and returns the value to send.
 func (srv *Server) respond(rt *Route, r *http.Request) (any, error) {
 	reads := rt.Method == http.MethodGet || rt.ReadOnly
-	if reads && !rt.Public && !auth.IsAdmin(r.Context()) {
+	if reads && (!rt.Public || rt.VerifyLink != nil) && !auth.IsAdmin(r.Context()) {
 		// A handler cannot be interrupted, and its response is charged only once it is complete.
-		release, err := srv.reads.Acquire(r.Context(), auth.User(r.Context()), 1)
+		release, err := srv.reads.Acquire(r.Context(), auth.ResourceUser(r.Context()), 1)
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}

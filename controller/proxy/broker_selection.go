@@ -28,7 +28,7 @@ func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance
 // RunParser calls parse, which parses the SQL of a request, in one of the slots of the request's user.
 // If ctx ends first, RunParser returns its cause instead.
 func (c *Client) RunParser(ctx context.Context, parse func()) error {
-	return c.parsers.Run(ctx, auth.User(ctx), parse)
+	return c.parsers.Run(ctx, auth.ResourceUser(ctx), parse)
 }
 
 // ServesAll reports whether a broker serves every table. Each element of tables holds one table, or

@@ -138,16 +138,45 @@ func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 
 func (h *handlers) grants() *grantSigner { return &grantSigner{h.Authz, h.Secret, h.Authz.IsOpen} }
 
-// shared returns the dashboard that a share link refers to. The link is rejected if the dashboard's
+type grantKey struct{}
+
+var errLinkBusy = api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for this dashboard: try again shortly")
+
+// verifyLink is the httpapi.Route.VerifyLink of the routes that call shared.
+func (h *handlers) verifyLink(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		g, err := h.readLink(r)
+		if err != nil {
+			httpapi.WriteError(w, err)
+			return
+		}
+		r, ok := auth.AdmitLink(r, g.viewer(), g.audience())
+		if !ok {
+			httpapi.WriteError(w, errLinkBusy)
+			return
+		}
+		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), grantKey{}, g)))
+	})
+}
+
+// viewer returns the principal whose privileges a link uses.
+func (g grant) viewer() *auth.Principal {
+	if g.login != nil {
+		return g.login.Principal
+	}
+	return &auth.Principal{User: g.user}
+}
+
+// audience identifies the viewers who see the same rows of a dashboard. Customers whose tokens act as one user differ
+// only in their filters.
+func (g grant) audience() string {
+	return fmt.Sprintf("%s %q %s", g.viewer().StableID(), g.viewer().Filters, g.what)
+}
+
+// shared returns the dashboard that a verified share link refers to. The link is rejected if the dashboard's
 // queries have changed since it was created.
 func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
-	if !h.Cluster.Synced() {
-		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
-	}
-	g, err := h.readLink(r)
-	if err != nil {
-		return nil, nil, g, err
-	}
+	g := r.Context().Value(grantKey{}).(grant)
 	if g.login != nil && g.login.Principal.ApplicationSigned() {
 		o, d, err := h.embedded(r, g.what, g.login.Principal.Roles[0])
 		return o, d, g, err
@@ -234,7 +263,7 @@ func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 	}
 	leave, err := h.admitLink(r.Context(), g)
 	if err != nil {
-		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for this dashboard: try again shortly"))
+		httpapi.WriteError(w, errLinkBusy)
 		return
 	}
 	defer leave()
@@ -248,16 +277,10 @@ func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 
 // admitLink waits until a query of a link may run. The caller must call leave when the query has ended.
 func (h *handlers) admitLink(ctx context.Context, g grant) (leave func(), err error) {
-	viewer := &auth.Principal{User: g.user}
-	if g.login != nil {
-		viewer = g.login.Principal
-	}
-	// Customers whose tokens act as one user differ only in their filters.
-	id := viewer.StableID()
-	lane := &resource.Rule{Name: fmt.Sprintf("%s %q %s", id, viewer.Filters, g.what), Slots: maxConcurrentLinkQueries, Queue: maxQueuedLinkQueries}
+	lane := &resource.Rule{Name: g.audience(), Slots: maxConcurrentLinkQueries, Queue: maxQueuedLinkQueries}
 	ctx, cancel := context.WithTimeout(ctx, linkQueueTimeout)
 	defer cancel()
-	return h.linkQueue.Enter(ctx, id, lane)
+	return h.linkQueue.Enter(ctx, g.viewer().StableID(), lane)
 }
 
 // credentialsOf returns the Authorization header for the queries of a link.

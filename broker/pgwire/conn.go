@@ -127,6 +127,7 @@ func (c *conn) notifications() bool {
 func newConn(s *Server, nc net.Conn) *conn {
 	c := &conn{srv: s, raw: nc, preAuthSlot: s.preAuth.Acquire(nc), portals: map[string]*portal{}}
 	c.ctx, c.cancel = context.WithCancelCause(s.ctx)
+	c.preAuthSlot.OnClose(func() { c.cancel(errClientLeft) })
 	c.attach(nc)
 	c.peer = disconnect.NewWatcher(nc, func() { c.end(errClientLeft) })
 	return c

@@ -84,8 +84,10 @@ func (l *PreAuthLimiter) Acquire(c net.Conn) *Slot {
 	return s
 }
 
-// closeConn closes the connection and cancels its HTTP request. The HTTP server may not be reading from the
-// connection, so the request would otherwise continue, outside all limits on connections.
+// OnClose calls cancel, on another goroutine, when the limiter closes the connection. cancel must end the connection's login or
+// request. The server may not be reading from the connection, so that work would otherwise continue outside all limits.
+func (s *Slot) OnClose(cancel func()) { context.AfterFunc(s.open, cancel) }
+
 func (s *Slot) closeConn() error {
 	s.endOpen()
 	return s.conn.Close()
@@ -290,7 +292,7 @@ type pendingConnKey struct{}
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	if pc, ok := c.(*pendingConn); ok {
 		ctx, cancel := context.WithCancel(ctx)
-		context.AfterFunc(pc.slot.open, cancel)
+		pc.slot.OnClose(cancel)
 		return context.WithValue(ctx, pendingConnKey{}, pc)
 	}
 	return ctx

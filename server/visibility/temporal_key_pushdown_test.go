@@ -29,7 +29,7 @@ func TestKeyPushdownObeysLimits(t *testing.T) {
 	cols := temporal.Columns{Key: []uint32{1}}
 	table := &temporalTable{&temporalIndex{Table: temporal.NewTable(nil, "", cols)}, cols}
 	defer table.Release()
-	if err := table.Keys().NewEncoder().Encode([]segment.Column{longKey{}}, 0, 1, func([]uint32, int64) error { return nil }); err != nil {
+	if err := table.Keys().NewEncoder().Encode([]segment.Column{longKey{}}, 0, 1, t.Context().Err, func([]uint32, int64) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	leaf := &plan.Leaf{Cols: []plan.LeafCol{{ID: 1, Type: schema.Text}}, Filter: &plan.IsNull{Arg: &plan.ColRef{Typ: schema.Text}, Negated: true}}

@@ -75,9 +75,10 @@ func (t *tx) checkForeignKeys() error {
 		return nil
 	}
 	keys := map[string][][]string{} // the unique keys of each marked table
+	expiring := map[string]bool{}   // expiresKeys decodes a table, which thousands of foreign keys can reference
 	for _, name := range slices.Concat(t.lost, t.refers) {
 		if _, done := keys[name]; !done {
-			keys[name] = t.uniqueKeysNamed(name)
+			keys[name], expiring[name] = t.uniqueKeysNamed(name), expiresKeys(t.TableByName(name))
 		}
 	}
 	for tab := range t.Tables() {
@@ -87,7 +88,7 @@ func (t *tx) checkForeignKeys() error {
 			case !marked || tab.Pending != nil:
 			case !slices.ContainsFunc(candidates, func(key []string) bool { return slices.Equal(key, f.ReferencedColumns) }):
 				return t.missingKeyError(tab, f, to)
-			case expiresKeys(t.TableByName(to)):
+			case expiring[to]:
 				return apierr.Invalid("table %q cannot both have a retention period and be referenced by foreign key %q of table %q", to, f.Name, tab.Name)
 			}
 		}

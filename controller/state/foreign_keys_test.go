@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -30,6 +31,27 @@ func keyed(name string, refersTo ...string) *pb.Command {
 
 func together(cmds ...*pb.Command) *pb.Command {
 	return &pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
+}
+
+// All writes wait for the state machine, so it must not decode a referenced table for each foreign key.
+func TestForeignKeyCheckDoesNotGrowWithReferences(t *testing.T) {
+	m := newMachine(t)
+	m.must(keyed("p"))
+	allocations := func() float64 {
+		return testing.AllocsPerRun(3, func() {
+			tx := newTx(m.st, m.st.Index+1, &pb.Command{})
+			tx.refers = []string{"p"}
+			if err := tx.checkForeignKeys(); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	m.must(keyed("few", "p"))
+	few := allocations()
+	m.must(keyed("many", slices.Repeat([]string{"p"}, 200)...))
+	if many := allocations(); many > few+100 {
+		t.Errorf("%v allocations with one foreign key, and %v with 200 more", few, many)
+	}
 }
 
 // DDL from a stale broker cannot leave a dangling foreign key.

@@ -152,21 +152,42 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 // maxApplyTime limits the CPU time of a batch in the state machine, where all other writes wait for it.
 const maxApplyTime = 2 * time.Second
 
-// dryRunWithinLimit calls st.DryRun, and rejects a batch that exceeds maxApplyTime. The slowest step does not count,
-// because the user cannot split a single command, such as the drop of a table with many segments.
+// dryRunWithinLimit calls st.DryRun, and rejects a batch that exceeds maxApplyTime.
 func dryRunWithinLimit(st *state.State, batch *pb.Command) (*state.State, []*pb.Change, error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	start := resource.ThreadTime()
-	last, slowest := start, time.Duration(0)
+	budget, last := applyBudget{parts: partsOf(batch)}, resource.ThreadTime()
 	return st.DryRun(batch, func() error {
 		now := resource.ThreadTime()
-		if last, slowest = now, max(slowest, now-last); now-start-slowest <= maxApplyTime {
-			return nil
-		}
-		return api.Errorf(http.StatusInsufficientStorage, "the transaction's changes to definitions would block all other writes for more than %v: "+
-			"change fewer objects in each transaction, or have an administrator run it", maxApplyTime)
+		step := now - last
+		last = now
+		return budget.spend(step)
 	})
+}
+
+// applyBudget adds up the steps of a dry run. The slowest step does not count, because the user cannot split a single command. So
+// that no command can hold up all writes for long, only maxApplyTime of that step is exempt. The exceptions
+// are dropping, restoring and purging a table, whose time the limit on its segments bounds.
+type applyBudget struct {
+	parts         []*pb.Command // the commands of the remaining steps; the last step has none
+	total, exempt time.Duration
+}
+
+// spend records the time of the next step, and fails if the batch is too slow.
+func (b *applyBudget) spend(step time.Duration) error {
+	exempt := min(step, maxApplyTime)
+	if len(b.parts) > 0 {
+		switch b.parts[0].Body.(type) {
+		case *pb.Command_DeleteTable, *pb.Command_UndropTable, *pb.Command_PurgeDroppedTables:
+			exempt = step
+		}
+		b.parts = b.parts[1:]
+	}
+	if b.total, b.exempt = b.total+step, max(b.exempt, exempt); b.total-b.exempt <= maxApplyTime {
+		return nil
+	}
+	return api.Errorf(http.StatusInsufficientStorage, "the transaction's changes to definitions would block all other writes for more than %v: "+
+		"change fewer objects in each transaction, or have an administrator run it", maxApplyTime)
 }
 
 // definerOf returns the user for whom cmd changes tables, other objects or roles, or "".

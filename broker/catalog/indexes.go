@@ -31,6 +31,8 @@ type index struct {
 	// exprIndex returns the key expressions and the predicate. It is nil unless this is an expression or partial
 	// index. After a rename it parses SQL, which must not delay the statements that wait for the snapshot.
 	exprIndex func() *schema.UniqueIndex
+	// resolvedFor holds the schemas that resolveIndex has used.
+	resolvedFor [2]*schema.Schema
 }
 
 type accessMethod struct {
@@ -59,12 +61,19 @@ func methodOID(name string) uint32 {
 }
 
 // addIndexes attaches indexes to their tables. s.byOID must be populated.
-func (s *snapshot) addIndexes() {
+func (s *snapshot) addIndexes(earlier *snapshot) {
+	positions := map[*schema.Schema]*columnPositions{}
+	positionsOf := func(t *schema.Table) *columnPositions {
+		if positions[t.Schema] == nil {
+			positions[t.Schema] = &columnPositions{schema: t.Schema}
+		}
+		return positions[t.Schema]
+	}
 	for _, e := range s.entries {
 		if e.hasPrimaryKey() {
 			e.indexes = []*index{{oid: e.indexOID(), name: indexName(e), method: "hash", columns: e.keyColumns(), primary: true}}
 		}
-		for _, x := range e.uniqueIndexes() {
+		for _, x := range e.uniqueIndexes(&columnPositions{schema: e.table.Schema}) {
 			e.indexes = append(e.indexes, x)
 			s.indexed[x.oid], s.indexed[x.oid|constraintBit] = e, e
 		}
@@ -74,21 +83,11 @@ func (s *snapshot) addIndexes() {
 			continue
 		}
 		e := cmp.Or(s.byOID[tableOID(o.Uses[0])], s.byStoreID[o.Uses[0]])
-		def := &ddl.Index{}
-		if e == nil || json.Unmarshal(o.SQLObject.Definition, def) != nil {
+		if e == nil {
 			continue
 		}
-		x := &index{oid: tableOID(o.Id), name: o.name, method: strings.ToLower(def.Method), def: def, unique: def.Unique}
-		for _, i := range def.Fields(e.table.Schema) {
-			x.columns = append(x.columns, int16(i+1))
-		}
-		x.resolveExpressions(cmp.Or(e.store, e.table).Schema)
-		for _, id := range def.Include {
-			if at := e.table.Schema.IndexID(id); at >= 0 {
-				x.include = append(x.include, int16(at+1))
-			}
-		}
-		if len(x.columns) > 0 {
+		o.index = resolveIndex(o, earlier, positionsOf(e.table), positionsOf(cmp.Or(e.store, e.table)))
+		if x := o.index; x != nil && len(x.columns) > 0 {
 			e.indexes = append(e.indexes, x)
 			s.indexed[x.oid] = e
 		}
@@ -102,10 +101,34 @@ func (s *snapshot) addIndexes() {
 	}
 }
 
+// resolveIndex returns the index that o defines, or nil if o cannot be decoded. listed are the columns of its relation, and
+// stored those of the table that holds the rows. The result is shared with earlier if none of the three has changed.
+func resolveIndex(o *object, earlier *snapshot, listed, stored *columnPositions) *index {
+	def, schemas := &ddl.Index{}, [2]*schema.Schema{listed.schema, stored.schema}
+	if same := earlier.decoded(o.SQLObject); same != nil && same.index != nil {
+		if def = same.index.def; same.index.resolvedFor == schemas {
+			return same.index
+		}
+	} else if json.Unmarshal(o.SQLObject.Definition, def) != nil {
+		return nil
+	}
+	x := &index{oid: tableOID(o.Id), name: o.name, method: strings.ToLower(def.Method), def: def, unique: def.Unique, resolvedFor: schemas}
+	for _, i := range def.Fields(listed) {
+		x.columns = append(x.columns, int16(i+1))
+	}
+	x.resolveExpressions(stored)
+	for _, id := range def.Include {
+		if at := listed.IndexID(id); at >= 0 {
+			x.include = append(x.include, int16(at+1))
+		}
+	}
+	return x
+}
+
 // resolveExpressions sets the key parts and predicate of an expression or partial index.
-func (x *index) resolveExpressions(s *schema.Schema) {
+func (x *index) resolveExpressions(columns *columnPositions) {
 	var parts []string
-	position := s.Index
+	s, position := columns.schema, columns.Index
 	if x.unique {
 		at := slices.IndexFunc(s.UniqueIndexes, func(u schema.UniqueIndex) bool { return u.Name == x.name })
 		if at < 0 {
@@ -126,9 +149,9 @@ func (x *index) resolveExpressions(s *schema.Schema) {
 		}
 		position = func(formerName string) int {
 			if id := x.def.Names[formerName]; id != 0 {
-				return s.IndexID(id)
+				return columns.IndexID(id)
 			}
-			return s.Index(formerName)
+			return columns.Index(formerName)
 		}
 	}
 	x.columns = make([]int16, len(parts))

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -64,22 +65,22 @@ func (e *entry) foreignOID(i int) uint32 {
 }
 
 // attributeNumbers returns the 1-based positions of the named columns.
-func attributeNumbers(t *schema.Table, names []string) []int16 {
+func attributeNumbers(columns ddl.ColumnFinder, names []string) []int16 {
 	out := make([]int16, len(names))
 	for i, name := range names {
-		out[i] = int16(t.Schema.Index(name) + 1)
+		out[i] = int16(columns.Index(name) + 1)
 	}
 	return out
 }
 
 // uniqueIndexes returns the indexes that back UNIQUE constraints.
-func (e *entry) uniqueIndexes() (out []*index) {
+func (e *entry) uniqueIndexes(columns ddl.ColumnFinder) (out []*index) {
 	if !e.isTable() {
 		return nil
 	}
 	for i, u := range e.table.Schema.Uniques {
 		if !u.Index {
-			out = append(out, &index{oid: e.uniqueOID(i), name: u.Name, method: "btree", columns: attributeNumbers(e.table, u.Columns), unique: true})
+			out = append(out, &index{oid: e.uniqueOID(i), name: u.Name, method: "btree", columns: attributeNumbers(columns, u.Columns), unique: true})
 		}
 	}
 	return out
@@ -123,7 +124,7 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 	for i, u := range e.table.Schema.Uniques {
 		if !u.Index {
 			out = append(out, constraint{oid: e.uniqueOID(i) | constraintBit, index: e.uniqueOID(i), name: u.Name, kind: "u",
-				columns: attributeNumbers(e.table, u.Columns), definition: "UNIQUE (" + identList(u.Columns) + ")"})
+				columns: attributeNumbers(e.table.Schema, u.Columns), definition: "UNIQUE (" + identList(u.Columns) + ")"})
 		}
 	}
 	for i, f := range e.table.Schema.ForeignKeys {
@@ -136,8 +137,8 @@ func (s *snapshot) keyConstraints(e *entry) (out []constraint) {
 			other:      to.oid,
 			name:       f.Name,
 			kind:       "f",
-			columns:    attributeNumbers(e.table, f.Columns),
-			keys:       attributeNumbers(to.table, f.Keys),
+			columns:    attributeNumbers(e.table.Schema, f.Columns),
+			keys:       attributeNumbers(to.table.Schema, f.Keys),
 			onDelete:   actionCodes[f.OnDelete],
 			onUpdate:   actionCodes[f.OnUpdate],
 			deferrable: f.Deferrable,

@@ -152,6 +152,8 @@ type object struct {
 	columns *schema.Table // of a view; nil for other objects
 	trees   *syntaxTrees
 
+	index *index // of a KindIndex whose table exists; see resolveIndex
+
 	rules sync.Map // parsed expressions of a policy: SQL text → weak.Pointer[plan.RowRule]
 }
 

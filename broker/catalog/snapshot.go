@@ -62,7 +62,7 @@ func (e *entry) primaryKey() []string {
 func (e *entry) hasPrimaryKey() bool { return len(e.primaryKey()) > 0 }
 
 // keyColumns returns the column numbers of the primary key.
-func (e *entry) keyColumns() []int16 { return attributeNumbers(e.table, e.primaryKey()) }
+func (e *entry) keyColumns() []int16 { return attributeNumbers(e.table.Schema, e.primaryKey()) }
 
 // snapshot is one version of the catalog. It is immutable except for its caches.
 type snapshot struct {
@@ -148,7 +148,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 			s.byOID[e.indexOID()], s.byOID[e.constraintOID()] = e, e
 		}
 	}
-	s.addIndexes()
+	s.addIndexes(earlier)
 	s.addReferrers()
 	s.bytes.Store(s.estimateBytes(objects, earlier))
 	return s

@@ -51,8 +51,14 @@ type Index struct {
 	With []string `json:"with,omitempty"`
 }
 
+// ColumnFinder returns the position of a table's column, or -1. *schema.Schema implements it.
+type ColumnFinder interface {
+	Index(name string) int
+	IndexID(id uint32) int
+}
+
 // Fields returns the positions in s of the index's columns that still exist.
-func (x *Index) Fields(s *schema.Schema) (out []int) {
+func (x *Index) Fields(s ColumnFinder) (out []int) {
 	for _, at := range x.positions(s) {
 		out = append(out, at)
 	}
@@ -60,7 +66,7 @@ func (x *Index) Fields(s *schema.Schema) (out []int) {
 }
 
 // positions yields the position in the index and in s of each column that still exists.
-func (x *Index) positions(s *schema.Schema) iter.Seq2[int, int] {
+func (x *Index) positions(s ColumnFinder) iter.Seq2[int, int] {
 	return func(yield func(int, int) bool) {
 		for i, name := range x.Columns {
 			at := -1

@@ -100,6 +100,9 @@ func TestFragmentsAreReservedInAdvance(t *testing.T) {
 // Many queries can run at once, so none may allocate much more than it has reserved. The queries run in order, and the
 // last two filter the cached result of the first.
 func TestScansReserveWhatTheyAllocate(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
 	const keys, events = 1 << 18, 1 << 19
 	h := periodHistory(t, events, func(i int) temporaltest.Event {
 		return temporaltest.Event{Key: i % keys, From: int64(i / keys * 5), To: 10, Commit: 1}
@@ -124,6 +127,9 @@ func TestScansReserveWhatTheyAllocate(t *testing.T) {
 
 // The memory of a query must not grow by a list entry for each row, which nothing would have reserved.
 func TestRowsAreListedByBlock(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
 	const events = 1 << 20
 	h := periodHistory(t, events, func(i int) temporaltest.Event {
 		return temporaltest.Event{Key: i, To: 2, Op: temporaltest.Op(i / (events - 1)), Commit: 1}

@@ -81,6 +81,7 @@ type dfaBuilder struct {
 }
 
 func (b *dfaBuilder) build(re *Regexp) *dfa {
+	defer re.reportGrowth()
 	d := &dfa{class: b.classify()}
 	for _, sample := range b.samples {
 		d.start = append(d.start, b.intern([]uint32{uint32(b.nfa.prog.Start)}, sample))

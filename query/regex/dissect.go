@@ -147,6 +147,7 @@ func (r *run) automaton(n *node, backward bool) *automaton {
 		cached.Store(a)
 	} else if r.re.automatonBytes.Load() < maxAutomatonBytes && cached.CompareAndSwap(nil, a) {
 		r.re.automatonBytes.Add(int64(bytes))
+		r.re.reportGrowth()
 	}
 	return a
 }

@@ -56,6 +56,9 @@ type Regexp struct {
 	// is the total size of the DFAs, which maxTransitions limits.
 	searches, transitions atomic.Int32
 	automatonBytes        atomic.Int64 // see maxAutomatonBytes
+
+	// OnGrowth, if not nil, is called after a search has increased Bytes. It must be set before the Regexp is shared.
+	OnGrowth func()
 }
 
 // maxBytes is the maximum length of a pattern.
@@ -162,6 +165,12 @@ func (re *Regexp) GoSyntax() string { return re.goSyntax }
 func (re *Regexp) Bytes() int {
 	const bytesPerStep = 256
 	return bytesPerStep*re.cost + 8*len(re.goSyntax) + re.onePassBytes + int(re.automatonBytes.Load()) + 4*int(re.transitions.Load())
+}
+
+func (re *Regexp) reportGrowth() {
+	if re.OnGrowth != nil {
+		re.OnGrowth()
+	}
 }
 
 // Groups returns the number of capture groups.

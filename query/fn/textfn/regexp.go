@@ -12,11 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/query/regex"
 )
 
-// regexps caches compiled patterns. The cache is cleared when it is full.
-var regexps struct {
+// regexps caches compiled patterns. The cache is cleared when it is full, which can also happen during a search, because
+// a pattern keeps the automata that its searches build.
+var regexps = struct {
 	sync.Mutex
 	m map[string]*regex.Regexp
-}
+}{m: map[string]*regex.Regexp{}}
 
 // The capacity of regexps.
 const (
@@ -30,6 +31,15 @@ func cachedRegexpBytes() (n int) {
 		n += len(key) + re.Bytes()
 	}
 	return n
+}
+
+// trimRegexps clears regexps if it is full.
+func trimRegexps() {
+	regexps.Lock()
+	defer regexps.Unlock()
+	if len(regexps.m) >= maxRegexps || cachedRegexpBytes() > maxRegexpBytes {
+		clear(regexps.m)
+	}
 }
 
 // CompileRegexp compiles a PostgreSQL advanced regular expression (ARE). flags holds the flag
@@ -46,11 +56,10 @@ func CompileRegexp(ctx *fn.Context, pattern, flags string) (*regex.Regexp, error
 	if err != nil {
 		return nil, err
 	}
+	re.OnGrowth = trimRegexps
+	trimRegexps()
 	regexps.Lock()
 	defer regexps.Unlock()
-	if regexps.m == nil || len(regexps.m) >= maxRegexps || cachedRegexpBytes() > maxRegexpBytes {
-		regexps.m = map[string]*regex.Regexp{}
-	}
 	regexps.m[strings.Clone(key)] = re
 	return re, nil
 }

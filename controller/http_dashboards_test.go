@@ -90,6 +90,7 @@ func testDashboards(t *testing.T) {
 		t.Errorf("broker request with %v: %s", asked.Header, sent)
 	}
 	f("", "POST", shared+"/panels/0?sql=DROP", `{"sql":"DROP TABLE t"}`, 400, "sql")
+	f("", "POST", shared+"/panels/0", strings.Repeat(" ", 70_000)+"{}", 413, "exceeds")
 	f("", "GET", shared+"x", "", 403, "link is invalid")
 	with := func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+link.Token) }
 	if status, _ := n.call(t, "GET", "/tables", "", with); status != 401 {

@@ -75,6 +75,8 @@ func (h *handlers) bindPanel(r *http.Request, p *auth.Principal, o *pb.SQLObject
 // Limits of share links.
 const (
 	maxLinkHours = 366 * 24
+	// maxLinkBodyBytes is enough for the longest values of all filters.
+	maxLinkBodyBytes = 64 << 10
 	// Links are public, so their queries have a timeout. On each controller, the viewers of a dashboard who
 	// have the same identity share a queue, so a slow customer delays only itself.
 	linkQueryTimeout         = 30 * time.Second
@@ -146,6 +148,14 @@ var errLinkBusy = api.Errorf(http.StatusTooManyRequests, "too many concurrent re
 func (h *handlers) verifyLink(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g, err := h.readLink(r)
+		if err == nil && r.ContentLength != 0 {
+			// Until AdmitLink, the connection has a timeout and competes by client address. Afterwards, one client
+			// could fill the link's share with bodies that never end.
+			var body []byte
+			r.Body = http.MaxBytesReader(w, r.Body, maxLinkBodyBytes)
+			body, err = httpapi.ReadBody(r)
+			r.Body = io.NopCloser(bytes.NewReader(body))
+		}
 		if err != nil {
 			httpapi.WriteError(w, err)
 			return

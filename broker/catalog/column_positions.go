@@ -6,20 +6,17 @@ import "github.com/alluviumdb/alluvium/internal/schema"
 // a million columns, and all statements wait while a snapshot is built.
 type columnPositions struct {
 	schema *schema.Schema
-	// The maps are built on first use. They hold each position plus one.
-	byName map[string]int
-	byID   map[uint32]int
+	// These fields are set on first use.
+	find func(name string, quoted bool) int
+	byID map[uint32]int // each position plus one
 }
 
 // Index is like schema.Schema.Index.
 func (p *columnPositions) Index(name string) int {
-	if p.byName == nil {
-		p.byName = make(map[string]int, len(p.schema.Fields))
-		for i := range p.schema.Fields {
-			p.byName[p.schema.Fields[i].Name] = i + 1
-		}
+	if p.find == nil {
+		p.find = p.schema.Finder()
 	}
-	return p.byName[name] - 1
+	return p.find(name, true)
 }
 
 // IndexID is like schema.Schema.IndexID.

@@ -73,7 +73,7 @@ func (s *snapshot) addIndexes(earlier *snapshot) {
 		if e.hasPrimaryKey() {
 			e.indexes = []*index{{oid: e.indexOID(), name: indexName(e), method: "hash", columns: e.keyColumns(), primary: true}}
 		}
-		for _, x := range e.uniqueIndexes(&columnPositions{schema: e.table.Schema}) {
+		for _, x := range e.uniqueIndexes(positionsOf(e.table)) {
 			e.indexes = append(e.indexes, x)
 			s.indexed[x.oid], s.indexed[x.oid|constraintBit] = e, e
 		}

@@ -3,7 +3,7 @@ package temporal
 // spanBuffer is a list of spans in a gap buffer: the free capacity is at the position of the last insertion or removal. A
 // scan meets the periods of most keys in descending order, so a plain slice would move all of them for each new one.
 type spanBuffer struct {
-	// slots holds the first gap spans at its start, and the other n-gap spans at its end.
+	// The spans before position gap are at the start of slots, and the rest are at its end. n counts all spans.
 	slots  []Span
 	n, gap int
 }

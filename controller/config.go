@@ -100,6 +100,8 @@ type Config struct {
 	ScrubInterval time.Duration
 	// TempFS holds temporary files; nil means the operating system's file system.
 	TempFS vfs.FS
+	// ArchiveFS holds the temporary files of the state archive, which may use more of a nearly full disk; nil means TempFS.
+	ArchiveFS vfs.FS
 	// Meter counts deep store uploads by table. It may be nil.
 	Meter *metering.Meter
 	// AuditSinks configures connections to audit log receivers.
@@ -168,6 +170,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.TempFS == nil {
 		c.TempFS = vfs.OS
+	}
+	if c.ArchiveFS == nil {
+		c.ArchiveFS = c.TempFS
 	}
 	if c.Lease == 0 {
 		c.Lease = DefaultLease

@@ -98,7 +98,7 @@ func (c *Controller) wireServices() {
 	}
 	c.archive = &recovery.Archive{
 		Cluster: c.cluster, Encryption: c.encryption, Liveness: c.liveness, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
-		DeepStore: cfg.DeepStore, Signer: cfg.Signer, TempFS: cfg.TempFS, Now: cfg.Now, ScrubInterval: cfg.ScrubInterval,
+		DeepStore: cfg.DeepStore, Signer: cfg.Signer, TempFS: cfg.ArchiveFS, Now: cfg.Now, ScrubInterval: cfg.ScrubInterval,
 	}
 	c.backups = &recovery.Backups{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,

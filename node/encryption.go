@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/crypt"
@@ -68,12 +69,17 @@ func (c *Config) openLogCipher(ctx context.Context) (*keyring.Ring, *crypt.LogCi
 	return keys, cipher, nil
 }
 
+// tempFS returns a file system for temporary files in the data directory.
+func (n *Node) tempFS(level resource.DiskLevel) vfs.FS {
+	return crypt.Temporary(n.keys, n.disk.At(level).FS(vfs.OS), crypt.Appendable)
+}
+
 // startKeys fetches the cluster key and starts monitoring the keys in use.
 func (n *Node) startKeys(ctx context.Context) (err error) {
 	if n.keys, err = n.cfg.openKeyring(); err != nil {
 		return err
 	}
-	n.temp = crypt.Temporary(n.keys, n.disk.FS(vfs.OS), crypt.Appendable)
+	n.temp = n.tempFS(resource.DiskLocal)
 	if n.keys != nil {
 		n.watchKeys()
 		if err := n.awaitKey(ctx); err != nil {

@@ -450,7 +450,7 @@ func (n *Node) openDataDir(ctx context.Context) error {
 	}
 	n.onClose(func(context.Context) { unlock() })
 	n.disk = n.monitorDisk("data", n.cfg.DataDir)
-	n.crashes = timebudget.OpenCrashGuard(n.disk.FS(vfs.OS), filepath.Join(n.cfg.DataDir, "crash-guard"), n.log)
+	n.crashes = timebudget.OpenCrashGuard(n.disk.At(resource.DiskLog).FS(vfs.OS), filepath.Join(n.cfg.DataDir, "crash-guard"), n.log)
 	return n.startKeys(ctx)
 }
 

@@ -3,8 +3,11 @@ package node
 import (
 	"context"
 	"net"
+	"slices"
+	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/security/certs"
 	"github.com/alluviumdb/alluvium/server/streams"
@@ -36,13 +39,22 @@ func (p Platform) listen(addr string) (net.Listener, error) {
 	return net.Listen("tcp", addr)
 }
 
-// openDeepStore opens the deep store at uri, without encryption. It adds the S3 endpoint to opt.
+// openDeepStore opens the deep store at uri, without encryption. It adds the S3 endpoint and the disk reserve to opt.
 func (c Config) openDeepStore(ctx context.Context, uri string, opt objstore.Options) (objstore.Store, error) {
 	if c.Platform.DeepStore != nil {
 		return c.Platform.DeepStore, nil
 	}
-	opt.S3Endpoint = c.S3Endpoint
+	opt.S3Endpoint, opt.CheckSpace = c.S3Endpoint, checkDeepStoreSpace
 	return objstore.Open(ctx, uri, opt)
+}
+
+// checkDeepStoreSpace implements objstore.Options.CheckSpace.
+func checkDeepStoreSpace(dir, key string, bytes int64) error {
+	level := resource.DiskArchive
+	if slices.ContainsFunc(rowPrefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
+		level = resource.DiskRows
+	}
+	return level.CheckDir(dir, bytes)
 }
 
 // dialer returns the function that connects to other nodes. Nil means plain TCP.

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/timebudget"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/query/plan/sqltree"
@@ -92,8 +93,9 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		ReadsOnly: sqltree.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles,
 		FindPartitions: findPartitions, Suggest: n.suggest, Memory: n.memory, Standalone: n.standalone,
 		RenameColumns: storedexpr.RenameColumns, QueryOffset: sql.QueryOffset,
-		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk,
-		Crashes: n.controllerCrashGuard(),
+		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, Disk: n.disk.At(resource.DiskLog),
+		ArchiveFS: n.tempFS(resource.DiskArchive),
+		Crashes:   n.controllerCrashGuard(),
 	})
 	if err != nil {
 		return nil, err

@@ -33,7 +33,9 @@ const (
 // exist before the first start.
 var (
 	dataSubdirs       = []string{"controller", "server", "minion"}
-	deepStorePrefixes = []string{"state/", "segments/", "loads/", "writes/", "clusters/", "commits/", "heads/", "audit/", "backups/", "sources/"}
+	deepStorePrefixes = append([]string{"state/", "clusters/", "commits/", "heads/", "audit/", "backups/", "sources/"}, rowPrefixes...)
+	// rowPrefixes are those of the objects that hold rows.
+	rowPrefixes = []string{"segments/", "loads/", "writes/"}
 )
 
 // errStorageFormat marks the refusal of a data directory or deep store.

@@ -162,7 +162,7 @@ func isUploaded(b *pb.WriteBlock) bool { return b.Location != nil }
 
 // wait calls try with mu held, and again after each upload attempt, until try is done. While try is
 // not done, it returns the failure that delays it, if any. wait gives up at once if that failure is
-// permanent, and otherwise after Patience.
+// permanent or the deep store is full, and otherwise after Patience.
 func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure error)) error {
 	patience := time.NewTimer(u.cfg.Patience)
 	defer patience.Stop()
@@ -172,7 +172,7 @@ func (u *Uploader) wait(ctx context.Context, try func() (done bool, failure erro
 		progress, uploaded := u.progress, u.uploaded
 		u.mu.Unlock()
 		switch {
-		case done || errors.Is(failure, objstore.ErrRejected) || errors.Is(failure, ErrLapsed):
+		case done || errors.Is(failure, objstore.ErrRejected) || errors.Is(failure, objstore.ErrFull) || errors.Is(failure, ErrLapsed):
 			return failure
 		case uploaded > seen && failure == nil:
 			patience.Reset(u.cfg.Patience)

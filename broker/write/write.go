@@ -218,6 +218,10 @@ func uploadError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	if errors.Is(err, objstore.ErrFull) {
+		return sqlerr.New(sqlerr.DiskFull, "could not write rows: %w", err).
+			WithHint("No rows were committed. Ask an administrator to free disk space.")
+	}
 	return sqlerr.New(sqlerr.IOError, "could not write rows to the deep store: %w", err).
 		WithHint("No rows were committed. Retry the transaction when the deep store is available.")
 }

@@ -9,7 +9,8 @@ import (
 )
 
 // FS returns a file system whose writes the monitor watches. They fail with ErrStalled from the time
-// that one of them has taken WriteDeadline until it has returned.
+// that one of them has taken WriteDeadline until it has returned. They fail with syscall.ENOSPC if they would
+// use the space that the monitor's level leaves free.
 //
 // Reads pass through. Most are page faults in mapped files, which nothing could interrupt.
 func (m *Monitor) FS(inner vfs.FS) vfs.FS {
@@ -89,7 +90,9 @@ func (f *monitoredFile) Write(p []byte) (written int, err error) {
 		n := copy(buf[:], part)
 		accepted := 0
 		err = f.m.withDeadline(&write{}, func() (err error) {
-			accepted, err = f.File.Write(buf[:n])
+			if err = f.m.readSpace().check(f.m.level); err == nil {
+				accepted, err = f.File.Write(buf[:n])
+			}
 			return err
 		})
 		if errors.Is(err, ErrStalled) {

@@ -34,9 +34,6 @@ const (
 
 	tickInterval  = 250 * time.Millisecond
 	probeInterval = time.Second
-	// minFreeBytes is the free space below which a disk counts as full. It leaves room for two files
-	// of the Raft log, so that a controller normally stops before a write fails halfway.
-	minFreeBytes = 16 << 20
 )
 
 // ErrStalled means that the disk does not complete writes in time. A write that returns it may
@@ -51,7 +48,9 @@ type Config struct {
 	Name string
 	// Fault, if not nil, runs as part of every write, and fails the write if it returns an error.
 	// Tests use it to simulate a disk that hangs. isSync is false for a write to the page cache.
-	Fault      func(isSync bool) error
+	Fault func(isSync bool) error
+	// DiskBytes replaces resource.DiskBytes in tests. It may be nil.
+	DiskBytes  func(dir string) (used, total uint64)
 	Log        *slog.Logger
 	Registerer prometheus.Registerer // may be nil
 }
@@ -60,6 +59,12 @@ type Config struct {
 // process notices a fault and its end. It is safe for concurrent use. A nil Monitor watches nothing
 // and reports no fault.
 type Monitor struct {
+	*monitorState
+	level resource.DiskLevel // see At
+}
+
+// monitorState is shared by the monitors of all levels.
+type monitorState struct {
 	cfg         Config
 	syncSeconds prometheus.Histogram
 	stop        func()
@@ -70,6 +75,7 @@ type Monitor struct {
 	stalled  bool
 	stalls   int // number of ticks that have found a stalled write
 	probeErr error
+	space    diskSpace // at the last probe
 	// expired is closed once a write has passed its deadline, and replaced when all pending writes
 	// have returned. No write with a deadline starts in between, so none overtakes an abandoned one.
 	expired chan struct{}
@@ -87,9 +93,12 @@ func syncOf(bytes int64) *write {
 	return &write{isSync: true, waited: -time.Duration(bytes/minSyncRate) * time.Second}
 }
 
-// StartMonitor probes the disk once and returns its monitor. The caller must close it.
+// StartMonitor probes the disk once and returns its monitor, at the level resource.DiskLocal. The caller must close it.
 func StartMonitor(cfg Config) *Monitor {
-	m := &Monitor{cfg: cfg, pending: map[*write]struct{}{}, expired: make(chan struct{})}
+	if cfg.DiskBytes == nil {
+		cfg.DiskBytes = resource.DiskBytes
+	}
+	m := &Monitor{&monitorState{cfg: cfg, pending: map[*write]struct{}{}, expired: make(chan struct{})}, resource.DiskLocal}
 	m.syncSeconds = prometheus.NewHistogram(prometheus.HistogramOpts{
 		Name: "alluvium_disk_sync_seconds", Help: "Latency of fsync on the data directory or a separate spill directory, in seconds.",
 		ConstLabels: prometheus.Labels{"directory": cfg.Name}, Buckets: prometheus.ExponentialBuckets(0.0005, 2, 16),
@@ -105,6 +114,15 @@ func StartMonitor(cfg Config) *Monitor {
 		stopTicks()
 	}
 	return m
+}
+
+// At returns the same monitor for a writer of another level. The level decides when Err reports a full disk, and when
+// the writes of FS fail for that reason.
+func (m *Monitor) At(level resource.DiskLevel) *Monitor {
+	if m == nil {
+		return nil
+	}
+	return &Monitor{m.monitorState, level}
 }
 
 // every calls f periodically. stop waits for a running call.
@@ -140,7 +158,7 @@ func (m *Monitor) Err() error {
 	if m.stalled {
 		return ErrStalled
 	}
-	return m.probeErr
+	return cmp.Or(m.space.check(m.level), m.probeErr)
 }
 
 // Stalled reports whether Err is ErrStalled. A disk stays stalled until a probe has completed during
@@ -267,8 +285,8 @@ func (m *Monitor) probe() {
 	m.mu.Lock()
 	stallsBefore := m.stalls
 	m.mu.Unlock()
-	err := m.checkSpace()
-	if err == nil {
+	space, err := m.probeSpace()
+	if err == nil && space.check(resource.DiskLog) == nil {
 		if err = m.tryWrite(); err != nil { // a disk quota can fail writes although there is free space
 			err = fmt.Errorf("disk is not writable: %w", err)
 		}
@@ -278,22 +296,35 @@ func (m *Monitor) probe() {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.probeErr = err
+	m.space, m.probeErr = space, err
 	m.stalled = m.stalls != stallsBefore || m.longestWait() >= StallTimeout
 }
 
-func (m *Monitor) checkSpace() error {
-	return m.withDeadline(&write{}, func() error { // statfs can hang on a network file system
-		if used, total := resource.DiskBytes(m.cfg.Dir); total > 0 && total-used < minFreeBytes {
-			return fmt.Errorf("disk is full: less than %d MiB are available", minFreeBytes>>20)
-		}
-		return nil
-	})
+// diskSpace is the size of a disk and its used part, in bytes. It is zero if they are unknown.
+type diskSpace struct{ used, total uint64 }
+
+// check returns an error if the next write of a level may not fit.
+func (s diskSpace) check(level resource.DiskLevel) error {
+	return level.Check(s.used, s.total, chunkBytes)
+}
+
+// readSpace can hang on a network file system, so it must run under a deadline.
+func (m *Monitor) readSpace() (s diskSpace) {
+	s.used, s.total = m.cfg.DiskBytes(m.cfg.Dir)
+	return s
+}
+
+func (m *Monitor) probeSpace() (diskSpace, error) {
+	var space diskSpace
+	if err := m.withDeadline(&write{}, func() error { space = m.readSpace(); return nil }); err != nil {
+		return diskSpace{}, err // the abandoned call may still set space
+	}
+	return space, nil
 }
 
 func (m *Monitor) tryWrite() error {
 	if m.probeFile == nil {
-		fsys, name := m.FS(vfs.OS), filepath.Join(m.cfg.Dir, "disk-check")
+		fsys, name := m.At(resource.DiskLog).FS(vfs.OS), filepath.Join(m.cfg.Dir, "disk-check")
 		f, err := fsys.Create(name)
 		if err != nil {
 			return err

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"path/filepath"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/disk/disktest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -120,5 +122,35 @@ func TestWriteDeadline(t *testing.T) {
 		if got, err := vfs.ReadFile(fsys, "f"); !bytes.Equal(got, append(want, "latenext"...)) {
 			t.Errorf("the file has %d bytes and ends with %q; %v", len(got), got[max(len(got)-8, 0):], err)
 		}
+	})
+}
+
+func TestLevelsStopInTurnAsDiskFills(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		const total = 100 << 30
+		var free atomic.Uint64
+		dir := t.TempDir()
+		m := StartMonitor(Config{Dir: dir, Log: slog.New(slog.DiscardHandler),
+			DiskBytes: func(string) (uint64, uint64) { return total - free.Load(), total }})
+		defer m.Close()
+		f := func(freeMiB uint64, firstWritable resource.DiskLevel) {
+			t.Helper()
+			free.Store(freeMiB << 20)
+			time.Sleep(2 * probeInterval)
+			for level := range resource.DiskLog + 1 {
+				writeErr := vfs.WriteFile(m.At(level).FS(vfs.OS), filepath.Join(dir, "file"), []byte("x"))
+				for _, err := range []error{m.At(level).Err(), writeErr} {
+					if full := level < firstWritable; errors.Is(err, syscall.ENOSPC) != full || (err != nil) != full {
+						t.Errorf("level %d with %d MiB free: got %v", level, freeMiB, err)
+					}
+				}
+			}
+		}
+		f(1000, resource.DiskRows)
+		f(500, resource.DiskLocal)
+		f(100, resource.DiskArchive)
+		f(20, resource.DiskLog)
+		f(10, resource.DiskLog+1)
+		f(1000, resource.DiskRows)
 	})
 }

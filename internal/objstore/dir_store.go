@@ -21,8 +21,9 @@ import (
 // dirStore stores objects as files below a root. Files are written to tempDir, synced and moved, so
 // objects appear atomically and crash leftovers are easy to find.
 type dirStore struct {
-	root     string
-	readOnly bool
+	root       string
+	readOnly   bool
+	checkSpace func(dir, key string, bytes int64) error // see Options
 }
 
 const (
@@ -32,8 +33,8 @@ const (
 	tempLife = 24 * time.Hour
 )
 
-func openDir(root string) (*dirStore, error) {
-	ds := &dirStore{root: filepath.Clean(root)}
+func openDir(root string, o Options) (*dirStore, error) {
+	ds := &dirStore{root: filepath.Clean(root), checkSpace: o.CheckSpace}
 	if err := os.MkdirAll(ds.tempDir(), 0o755); err != nil {
 		return nil, fmt.Errorf("deep store: %w", err)
 	}
@@ -90,6 +91,9 @@ func (ds *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size i
 	if err != nil {
 		return err
 	}
+	if err := ds.checkRoom(key, size); err != nil {
+		return err
+	}
 	dir := filepath.Dir(path)
 	if err := makeDir(dir); err != nil {
 		return err
@@ -98,11 +102,25 @@ func (ds *dirStore) put(ctx context.Context, key string, r io.ReadSeeker, size i
 	if err != nil {
 		return err
 	}
-	if err := publish(tmp, path); err != nil {
+	// Concurrent puts can all have passed the first check.
+	if err = ds.checkRoom(key, 0); err == nil {
+		err = publish(tmp, path)
+	}
+	if err != nil {
 		os.Remove(tmp)
 		return err
 	}
 	return syncDir(dir)
+}
+
+func (ds *dirStore) checkRoom(key string, bytes int64) error {
+	if ds.checkSpace == nil {
+		return nil
+	}
+	if err := ds.checkSpace(ds.root, key, bytes); err != nil {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return nil
 }
 
 // check rejects encryption options. Storage classes affect only price and are ignored.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -35,7 +36,7 @@ func TestStoresSharingDirectory(t *testing.T) {
 			var stores [2]Store
 			for i := range stores {
 				var err error
-				if stores[i], err = openDir(dir); err != nil {
+				if stores[i], err = openDir(dir, Options{}); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -67,7 +68,7 @@ func TestStoresSharingDirectory(t *testing.T) {
 
 func TestListFailsWithoutRoot(t *testing.T) {
 	root := filepath.Join(t.TempDir(), "deep")
-	store, err := openDir(root)
+	store, err := openDir(root, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,7 +113,7 @@ func TestListFollowsLinkedRoot(t *testing.T) {
 	if err := os.Symlink(t.TempDir(), root); err != nil {
 		t.Fatal(err)
 	}
-	store, err := openDir(root)
+	store, err := openDir(root, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,5 +127,29 @@ func TestListFollowsLinkedRoot(t *testing.T) {
 	})
 	if err != nil || len(keys) != 1 || keys[0] != "writes/a" {
 		t.Errorf("got keys %q, %v; want writes/a", keys, err)
+	}
+}
+
+// A put that has passed the first check can still find that concurrent puts have used up the space.
+func TestPutIntoFullDirectoryLeavesNothing(t *testing.T) {
+	for _, failAt := range []int64{3, 0} {
+		store, err := openDir(t.TempDir(), Options{CheckSpace: func(_, _ string, bytes int64) error {
+			if bytes == failAt {
+				return syscall.ENOSPC
+			}
+			return nil
+		}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := store.Put(t.Context(), "a", strings.NewReader("abc"), 3); !errors.Is(err, ErrFull) || !IsTransient(err) {
+			t.Errorf("put: got %v", err)
+		}
+		if _, err := store.Head(t.Context(), "a"); !errors.Is(err, ErrNotFound) {
+			t.Errorf("head: got %v", err)
+		}
+		if left, err := os.ReadDir(store.tempDir()); err != nil || len(left) > 0 {
+			t.Errorf("temporary files: %v, %v", left, err)
+		}
 	}
 }

@@ -31,6 +31,8 @@ var (
 	ErrRange = errors.New("the requested byte range is beyond the end of the object")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
 	ErrKey = errors.New("invalid object key")
+	// ErrFull is returned when a directory store has no room for an object. It is transient.
+	ErrFull = errors.New("the deep store is full")
 	// ErrRejected marks permanent failures, such as denied access or a missing bucket.
 	ErrRejected = errors.New("the object store rejected the request")
 )
@@ -107,6 +109,9 @@ type Options struct {
 	Storage Storage
 	// ReadOnly opens a directory without creating it or deleting its old temporary files.
 	ReadOnly bool
+	// CheckSpace, if not nil, is called before and after a directory store writes an object, with the bytes that are
+	// still to be written. An error fails the put with ErrFull.
+	CheckSpace func(dir, key string, bytes int64) error
 	// OnRequest, if not nil, is called for every request to S3, from the goroutine that makes it.
 	OnRequest func(Request)
 }
@@ -171,7 +176,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 		if o.ReadOnly {
 			return &dirStore{root: filepath.Clean(u.Path), readOnly: true}, nil
 		}
-		return openDir(u.Path)
+		return openDir(u.Path, o)
 	case "s3":
 		if u.Host == "" {
 			return nil, fmt.Errorf("deep store %q has no bucket name", uri)

@@ -74,12 +74,19 @@ func (a *Arena) Allocate(size int) (Block, error) {
 	if !a.Files.Take(a.user, int64(size)) {
 		return Block{}, a.fullError()
 	}
-	b, err := vfs.AllocateInFile(a.Dir, size)
+	b, err := a.allocateInFile(size)
 	if err != nil {
 		a.Files.Release(a.user, int64(size))
 		return Block{}, fmt.Errorf("memory limit of %d bytes exceeded, and spilling to a file in %s failed: %w", a.Limit, a.Dir, err)
 	}
 	return Block{Bytes: b, arena: a, fileBacked: true}, nil
+}
+
+func (a *Arena) allocateInFile(size int) ([]byte, error) {
+	if err := DiskLocal.CheckDir(a.Dir, int64(size)); err != nil {
+		return nil, err
+	}
+	return vfs.AllocateInFile(a.Dir, size)
 }
 
 // CheckRoom returns an error that wraps ErrArenaFull if the user's files nearly fill the user's share. It lets a caller

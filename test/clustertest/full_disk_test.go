@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -59,9 +60,12 @@ func TestWriterFillsDisk(t *testing.T) {
 	run("CREATE TABLE later (s text)")
 	run("DROP TABLE filler")
 	run("PURGE DROPPED TABLE filler")
+	if !*long {
+		return // the leader looks for unneeded block objects only once per lease time
+	}
 	_, err = s.sh(t.Context(), `curl -fsS "$ALLUVIUM_CONTROLLER/cluster/configs" -d '{"alluvium.restore.window": "0"}'`)
 	must(t, err)
-	until(t, "the deep store has no rows", func() error {
+	untilWithin(t, 3*clusterstate.UploadLeaseTime, "the deep store has no rows", func() error {
 		left, err := s.sh(t.Context(), "find data -path '*/writes/*' -type f")
 		if left != "" {
 			return fmt.Errorf("%.200s", left)

@@ -107,6 +107,9 @@ var (
 // Growth implements segment.Growing.
 func (v *View) Growth() *segment.Identity { return v.st.seg.growth }
 
+// SegmentBytes returns the memory that the view keeps alive, which includes the rows that were added after the snapshot.
+func (v *View) SegmentBytes() int64 { return v.st.seg.Bytes() }
+
 func newView(st *state) *View {
 	v := &View{st: st}
 	v.refs.Store(1)

@@ -79,7 +79,7 @@ func (n *Node) startKeys(ctx context.Context) (err error) {
 	if n.keys, err = n.cfg.openKeyring(); err != nil {
 		return err
 	}
-	n.temp = n.tempFS(resource.DiskLocal)
+	n.temp = n.tempFS(resource.DiskTemporary)
 	if n.keys != nil {
 		n.watchKeys()
 		if err := n.awaitKey(ctx); err != nil {

@@ -45,5 +45,5 @@ func (n *Node) openSpillDir(dir string) (*resource.Spill, error) {
 		}
 		monitor = n.monitorDisk("spill", dir)
 	}
-	return resource.OpenSpill(crypt.Temporary(n.keys, monitor.FS(vfs.OS), crypt.Appendable), dir, n.cfg.SpillBytes)
+	return resource.OpenSpill(crypt.Temporary(n.keys, monitor.At(resource.DiskTemporary).FS(vfs.OS), crypt.Appendable), dir, n.cfg.SpillBytes)
 }

@@ -146,11 +146,12 @@ func TestLevelsStopInTurnAsDiskFills(t *testing.T) {
 				}
 			}
 		}
-		f(1000, resource.DiskRows)
+		f(1000, resource.DiskTemporary)
+		f(700, resource.DiskRows)
 		f(500, resource.DiskLocal)
 		f(100, resource.DiskArchive)
 		f(20, resource.DiskLog)
 		f(10, resource.DiskLog+1)
-		f(1000, resource.DiskRows)
+		f(1000, resource.DiskTemporary)
 	})
 }

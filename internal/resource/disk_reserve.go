@@ -14,10 +14,12 @@ type DiskLevel int
 
 // The levels, in the order in which they stop as a disk fills.
 const (
-	// DiskRows is for rows in a deep store that is a directory. It stops first, so that servers can still
+	// DiskTemporary is for spill files and uploads. It stops first, because any user can create spill files.
+	DiskTemporary DiskLevel = iota
+	// DiskRows is for rows in a deep store that is a directory. It stops before DiskLocal, so that servers can still
 	// store what has been committed.
-	DiskRows DiskLevel = iota
-	// DiskLocal is for the local files of servers and minions, and for temporary files.
+	DiskRows
+	// DiskLocal is for the local files of servers and minions, and for key indexes.
 	DiskLocal
 	// DiskArchive is for the archive of the cluster state and other metadata. The leader deletes a file only
 	// after it has archived the state that no longer needs the file.
@@ -33,7 +35,7 @@ const diskStep = 16 << 20
 // reserve returns the bytes that writes of this level leave free on a disk of the given size.
 func (l DiskLevel) reserve(total uint64) int64 {
 	local := int64(min(max(total/16, 3*diskStep), 16*diskStep))
-	return [...]int64{DiskRows: 2 * local, DiskLocal: local, DiskArchive: 2 * diskStep, DiskLog: diskStep}[l]
+	return [...]int64{DiskTemporary: 3 * local, DiskRows: 2 * local, DiskLocal: local, DiskArchive: 2 * diskStep, DiskLog: diskStep}[l]
 }
 
 // CheckDir is like Check for the disk that holds dir.

@@ -2,7 +2,11 @@ package raft
 
 import "time"
 
-const defaultCompactBytes = 256 << 20
+const (
+	defaultCompactBytes = 256 << 20
+	// lowDiskCompactBytes replaces it on a nearly full disk, so that the log stays within the space that is reserved for it.
+	lowDiskCompactBytes = 4 << 20
+)
 
 // A restart applies all commands since the last snapshot again, and a small command can be slow. A snapshot is therefore
 // also due once those commands have taken minReplayLimit, or replayFactor times as long as a snapshot if that is more.
@@ -26,11 +30,11 @@ func request(due chan<- struct{}) {
 
 // countBytes records the size of an applied command, and requests a compaction when one is due.
 func (f *fsm) countBytes(n int) {
-	if f.uncompacted += n; f.uncompacted < f.compactBytes {
-		return
+	f.uncompacted += n
+	if f.uncompacted >= f.compactBytes || f.uncompacted >= lowDiskCompactBytes && f.disk.IsFull() {
+		f.uncompacted = 0
+		request(f.compactionDue)
 	}
-	f.uncompacted = 0
-	request(f.compactionDue)
 }
 
 // runCompactionLoop takes a snapshot whenever a compaction is due, and deletes the entries that the

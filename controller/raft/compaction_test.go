@@ -2,11 +2,14 @@ package raft
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -31,6 +34,26 @@ func TestLargeCommandsCompactTheLog(t *testing.T) {
 		n = open(t, Config{ID: "a", Dir: dir, CompactBytes: 40_000})
 		if lead(t, n); n.State().Schema(name(0)) == nil || n.State().Schema(name(15)) == nil {
 			t.Error("the state is incomplete after the restart")
+		}
+	})
+}
+
+func TestLogStaysSmallOnNearlyFullDisk(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		monitor := disk.StartMonitor(disk.Config{Dir: t.TempDir(), Log: slog.New(slog.DiscardHandler),
+			DiskBytes: func(string) (used, total uint64) { return 900 << 20, 1000 << 20 }})
+		defer monitor.Close()
+		n := open(t, Config{ID: "a", Dir: t.TempDir(), Disk: monitor.At(resource.DiskLog)})
+		lead(t, n)
+		const commandsPerCompaction = 8
+		for range 4 * commandsPerCompaction {
+			set(t, n, strings.Repeat("a", lowDiskCompactBytes/commandsPerCompaction/2)) // a command has the name twice
+			time.Sleep(time.Second)
+			synctest.Wait()
+		}
+		first, err := n.logs.FirstIndex()
+		if kept := n.Stats().LastIndex - first + 1; err != nil || kept > 2*commandsPerCompaction {
+			t.Errorf("the log has %d entries (error: %v)", kept, err)
 		}
 	})
 }

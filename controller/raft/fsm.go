@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/state/cmdversion"
+	"github.com/alluviumdb/alluvium/internal/disk"
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
@@ -41,6 +42,7 @@ type fsm struct {
 	compactBytes  int // see Config.CompactBytes
 	uncompacted   int // bytes of the commands applied since a compaction was last due
 	compactionDue chan struct{}
+	disk          *disk.Monitor // at the level that fills first; may be nil
 
 	replayTime  time.Duration // of the commands applied since a snapshot was last taken or due
 	replayLimit atomic.Int64  // the replayTime at which a snapshot is due

@@ -26,6 +26,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/disk"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/security/crypt"
 )
 
@@ -122,6 +123,7 @@ func Open(cfg Config) (*Node, error) {
 		id: cfg.ID, fsm: newFSM(cfg.Logger), lead: make(chan bool, 16), closing: make(chan struct{}),
 		catchUp: &catchUp{dir: cfg.Dir}, isolation: newIsolation(),
 	}
+	n.fsm.disk = cfg.Disk.At(resource.DiskTemporary)
 	if cfg.CompactBytes > 0 {
 		n.fsm.compactBytes = cfg.CompactBytes
 	}

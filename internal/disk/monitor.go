@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -160,6 +161,9 @@ func (m *Monitor) Err() error {
 	}
 	return cmp.Or(m.space.check(m.level), m.probeErr)
 }
+
+// IsFull reports whether the disk has too little space for the monitor's level.
+func (m *Monitor) IsFull() bool { return errors.Is(m.Err(), syscall.ENOSPC) }
 
 // Stalled reports whether Err is ErrStalled. A disk stays stalled until a probe has completed during
 // which no write was slow.

@@ -80,11 +80,7 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	var admit func() error
 	if schema.IsWritePartition(c.seg.Partition) && len(b.Records) > 0 {
 		if writelog.MayBeLarge(b) || c.merger != nil { // merged rows can inherit values of any size
-			slots := c.svc.blockSlots
-			if c.merger != nil {
-				slots = c.svc.mergeSlots
-			}
-			release, err := instance.AcquireSlot(ctx, slots)
+			release, err := c.acquireBlockSlot(ctx)
 			if err != nil {
 				return nil, err
 			}
@@ -98,6 +94,30 @@ func (c *Consumer) appendWithinLimit(ctx context.Context, b *ingest.RawBatch) (*
 	}
 	defer func() { c.h.Account(c.heldBytes()) }()
 	return c.appendPrefix(ctx, b, admit)
+}
+
+// acquireBlockSlot waits until c may append a block that can be large.
+func (c *Consumer) acquireBlockSlot(ctx context.Context) (release func(), err error) {
+	if c.merger == nil {
+		return instance.AcquireSlot(ctx, c.svc.blockSlots)
+	}
+	key := "owner " + c.owner
+	if c.owner == "" {
+		key = "table " + c.table.Name
+	}
+	releaseTurn, err := c.svc.mergeTurns.Acquire(ctx, key, 1)
+	if err != nil {
+		return nil, err
+	}
+	releaseSlot, err := instance.AcquireSlot(ctx, c.svc.mergeSlots)
+	if err != nil {
+		releaseTurn()
+		return nil, err
+	}
+	return func() {
+		releaseSlot()
+		releaseTurn()
+	}, nil
 }
 
 // admitRecords fails with errMemory if a batch of a stream must wait. The reader calls it with the memory for the

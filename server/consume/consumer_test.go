@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -182,12 +183,35 @@ func TestBatchThatInheritsALongValueIsSplit(t *testing.T) {
 func TestMergingTableTakesNoBlockSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Service{blockSlots: make(chan struct{}, 1), mergeSlots: make(chan struct{})}
-		c := &Consumer{svc: s}
+		c := &Consumer{svc: s, owner: "ann"}
 		c.merger, c.seg = &upsert.Merger{}, &pb.Segment{Partition: clusterstate.WritePartitions(0, 1)[0].Id}
 		at := ingest.Offset(clusterstate.WriteOffset(0))
 		go c.appendWithinLimit(t.Context(), &ingest.RawBatch{Records: []ingest.Record{{}}, Next: at, Offset: func(int) ingest.Offset { return at }})
 		if synctest.Wait(); len(s.blockSlots) > 0 {
 			t.Error("the table holds the slot of the other tables")
+		}
+	})
+}
+
+func TestMergingTableLeavesSlotForOthers(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		s := startReplica(t, "a", "", 0).svc
+		var running sync.Map // the tables that have got a slot
+		acquire := func(owner, table string) {
+			c := &Consumer{svc: s, owner: owner}
+			c.merger, c.table = &upsert.Merger{}, &schema.Table{Name: table}
+			if release, err := c.acquireBlockSlot(t.Context()); err == nil {
+				running.Store(table, release)
+			}
+		}
+		for range 2 * cap(s.mergeSlots) {
+			go acquire("", "busy")
+		}
+		synctest.Wait()
+		go acquire("", "other")
+		synctest.Wait()
+		if _, ok := running.Load("other"); !ok {
+			t.Error("one table has taken all slots")
 		}
 	})
 }

@@ -64,6 +64,8 @@ type Service struct {
 	// blockSlots limits the large blocks that are being appended, and so by how much they can exceed the memory limit.
 	// Tables that merge rows use mergeSlots instead, because a small block of theirs can hold a slot for many seconds.
 	blockSlots, mergeSlots chan struct{}
+	// mergeTurns keeps one of mergeSlots free from each table, or from all tables of an owner who is not an administrator.
+	mergeTurns resource.KeyedSlots
 
 	mu        sync.Mutex
 	tables    map[uint32]*tableRuntime
@@ -77,7 +79,8 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, keys *pkindex.Se
 	return &Service{
 		CatchUpTime: catchUpTime, cfg: cfg, env: env, segments: set, peers: pool, keys: keys, writes: writes, feeds: feeds,
 		tables: map[uint32]*tableRuntime{}, consumers: map[string]*Consumer{}, byTable: map[uint32][]*Consumer{},
-		blockSlots: make(chan struct{}, resource.Cores()), mergeSlots: make(chan struct{}, resource.Cores()),
+		blockSlots: make(chan struct{}, resource.Cores()), mergeSlots: make(chan struct{}, resource.Cores()+1),
+		mergeTurns: resource.KeyedSlots{PerKey: resource.Cores()},
 	}
 }
 

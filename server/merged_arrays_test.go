@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
 // The servers have pools of different sizes, so they divide the batches differently.
@@ -95,6 +96,28 @@ func TestAcknowledgedArrayElementsSurvive(t *testing.T) {
 		expectCode(t, f.conn, "INSERT INTO fed VALUES (2, '{y}'), (1, '{y}')", "54000")
 		f.exec("INSERT INTO fed (id) VALUES (1)")
 		awaitResult(t, f.conn, "SELECT cardinality(a) FROM fed", "3\n")
+	})
+}
+
+// Each write sets another column, so the row would otherwise grow until no segment build could hold it.
+func TestMergedRowsAreBounded(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, a text, b text, c text) WITH (mode = partial_upsert, stream.writable = true, ` + fedStream + ")")
+		set := func(column string) string {
+			return fmt.Sprintf("INSERT INTO fed (id, %s) VALUES (1, repeat('x', %d))", column, upsert.MaxInheritedBytes/2+1)
+		}
+		f.exec(set("a"))
+		f.exec(set("b"))
+		expectCode(t, f.conn, set("c"), "54000")
+		f.exec(set("b"))
+
+		f.first.stream.Add(0, `{"id":1,"c":"rejected"}`)
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors WHERE reason LIKE '%can inherit at most%'", "1\n")
+		awaitResult(t, f.conn, "SELECT a IS NULL, b IS NULL, c IS NULL FROM fed", "false false true\n")
+		f.first.stream.Add(0, `{"id":1,"a":"short","c":"accepted"}`)
+		awaitResult(t, f.conn, "SELECT left(a, 9), c FROM fed", "short accepted\n")
 	})
 }
 

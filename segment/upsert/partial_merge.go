@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -45,13 +46,14 @@ type Merger struct {
 	allowance int64
 }
 
-// OverflowAction says what becomes of a row that overflows a sum, or grows an array beyond segment.MaxMergedArrayBytes.
+// OverflowAction says what becomes of a row that overflows a sum, grows an array beyond segment.MaxMergedArrayBytes,
+// or inherits more than MaxInheritedBytes.
 type OverflowAction uint8
 
 const (
 	// FailBatch makes Merge return the error. It is for rows that are not committed yet.
 	FailBatch OverflowAction = iota
-	// GrowArray ignores the limit on arrays. It is for acknowledged writes, which were checked before their commit.
+	// GrowArray ignores the limits on size. It is for acknowledged writes, which were checked before their commit.
 	// They cannot overflow a sum (see pb.DriftLimit).
 	GrowArray
 	// RejectRow replaces the row with a copy of its previous version. It is for stream records. Dropping
@@ -71,8 +73,8 @@ var (
 )
 
 const (
-	// MaxInheritedBytes limits the strings and arrays that the rows of a stream record take from their previous
-	// versions, unless the record has only one row.
+	// MaxInheritedBytes limits the strings and arrays that a row takes from its previous version, so that writes to
+	// different columns cannot grow it beyond what a segment build can hold. It also limits the total of a stream record's rows.
 	MaxInheritedBytes = 32 << 20
 	// maxRemergedRows limits the product of a batch's rows and its rejected rows. Each rejected row repeats the merge,
 	// which takes quadratic time.
@@ -97,6 +99,8 @@ type priorRow struct {
 	late bool   // the incoming row is rejected or older than the previous version, whose values are kept
 	// overflow says why a value could not be merged, or is nil. It names the first such column.
 	overflow error
+	// inherited is the size of the strings and arrays that the row has taken from the previous version so far.
+	inherited int64
 }
 
 type priorKind uint8
@@ -245,11 +249,20 @@ func (m *Merger) Overflows() iter.Seq2[int, error] {
 func (m *Merger) column(field int, fresh, was *column.Vector) *column.Vector {
 	out := column.NewCharged(m.Memory, fresh.Type, fresh.N)
 	for k := range fresh.N {
-		if err := m.appendMerged(out, field, fresh.Value(k), was); err != nil {
-			m.before[k].overflow = cmp.Or(m.before[k].overflow, err)
+		r, allowance := &m.before[k], m.allowance
+		err := m.appendMerged(out, field, fresh.Value(k), was)
+		// A late row only repeats the previous version.
+		if r.inherited += allowance - m.allowance; err == nil && r.inherited > MaxInheritedBytes && !r.late && m.OnOverflow != GrowArray {
+			err = errRowInheritsMuch()
 		}
+		r.overflow = cmp.Or(r.overflow, err)
 	}
 	return out
+}
+
+func errRowInheritsMuch() error {
+	return sqlerr.New("54000", "a partial upsert can inherit at most %d MiB of strings and arrays from the previous version of its row", MaxInheritedBytes>>20).
+		WithHint("Overwrite the long values, or delete the row.")
 }
 
 // appendMerged appends the merged value of the batch's next row to out, which holds those of the earlier rows.

@@ -425,7 +425,12 @@ func (w *tableWriter) finish() error {
 // detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
 // only through takeChanges, and rejected records only through stage. Group commit would skip txn.Txn.CheckMerges.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || (w.table.Model().KeepsHistory() || w.table.MergeCanFail()) && !w.env.Txn.DefersCommit()
+	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || (w.table.Model().KeepsHistory() || w.needsMergeCheck()) && !w.env.Txn.DefersCommit()
+}
+
+// needsMergeCheck reports whether the rows that are not staged yet need txn.Txn.CheckMerges.
+func (w *tableWriter) needsMergeCheck() bool {
+	return w.rows != nil && w.table.MergesRows() && w.table.NeedsMergeCheck(uint64(w.rows.N), int64(txn.BatchSize(w.rows)))
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that

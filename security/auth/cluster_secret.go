@@ -50,7 +50,7 @@ func ServerOptions(secret string) []grpc.ServerOption {
 	return []grpc.ServerOption{
 		grpc.Creds(limiterCredentials{insecure.NewCredentials()}),
 		grpc.ConnectionTimeout(PreAuthTimeout),
-		grpc.MaxHeaderListSize(MaxHeaderBytes),
+		grpc.MaxHeaderListSize(maxCallHeaderBytes),
 		grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 			if err := checkCall(ctx, secret); err != nil {
 				return nil, err
@@ -75,10 +75,8 @@ func checkCall(ctx context.Context, secret string) error {
 	return status.Error(codes.Unauthenticated, "the cluster secret is missing or wrong")
 }
 
-// maxUnauthenticatedBytes limits what a gRPC connection can send before its first authenticated call. The kernel grows
-// the buffers of a socket that keeps receiving to megabytes, and a container's memory limit includes them. A fixed buffer
-// would slow down the traffic between nodes. A node sends the secret in the header of its first call.
-const maxUnauthenticatedBytes = 2 * MaxHeaderBytes
+// maxCallHeaderBytes limits the headers of a gRPC call. Nodes send only the secret and a few short values.
+const maxCallHeaderBytes = 8 << 10
 
 // limiterCredentials makes a connection's PreAuthLimiter slot available to its RPCs, so that the
 // first authenticated RPC can release the slot.
@@ -96,7 +94,7 @@ type pendingConnInfo struct {
 func (l limiterCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	conn, info, err := l.TransportCredentials.ServerHandshake(c)
 	if pc, ok := c.(*pendingConn); ok && err == nil {
-		info, pc.maxBytes = pendingConnInfo{info, pc}, maxUnauthenticatedBytes
+		info, pc.frames = pendingConnInfo{info, pc}, newFrameLimiter()
 	}
 	return conn, info, err
 }

@@ -1,27 +1,94 @@
 package auth
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// One read can return both the header of a node's first call and much of a large message.
-func TestLargeFirstCallIsNotCutOff(t *testing.T) {
+// startGRPC starts a server without services, and returns a client with the given secret and its number of connections.
+func startGRPC(t *testing.T, secret string) (*grpc.ClientConn, *atomic.Int32) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := grpc.NewServer(ServerOptions("secret")...)
+	t.Cleanup(server.Stop)
+	go server.Serve(NewPreAuthLimiter(0).Listener(l))
+	var dials atomic.Int32
+	client, err := grpc.NewClient("passthrough:///"+l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithPerRPCCredentials(ClusterToken(secret)),
+		grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
+			dials.Add(1)
+			return new(net.Dialer).DialContext(ctx, "tcp", addr)
+		}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { client.Close() })
+	return client, &dials
+}
+
+func call(t *testing.T, client *grpc.ClientConn, bytes int) codes.Code {
+	return status.Code(client.Invoke(t.Context(), "/a/b", wrapperspb.Bytes(make([]byte, bytes)), &wrapperspb.BytesValue{}, grpc.WaitForReady(true)))
+}
+
+// A node can send many large calls before the server has checked the first one.
+func TestFirstCallsAreNotCutOff(t *testing.T) {
+	client, dials := startGRPC(t, "secret")
+	var wg sync.WaitGroup
+	for range 4 * maxUnauthenticatedCalls {
+		wg.Go(func() {
+			if code := call(t, client, 2*maxUnauthenticatedBytes); code != codes.Unimplemented {
+				t.Errorf("got %v", code)
+			}
+		})
+	}
+	if wg.Wait(); dials.Load() != 1 {
+		t.Errorf("the client has connected %d times", dials.Load())
+	}
+}
+
+func TestRejectedCallsEndConnection(t *testing.T) {
+	client, dials := startGRPC(t, "wrong")
+	for i := range maxUnauthenticatedCalls + 2 {
+		if code := call(t, client, 0); i < maxUnauthenticatedCalls && code != codes.Unauthenticated {
+			t.Errorf("call %d: got %v", i, code)
+		}
+	}
+	if dials.Load() < 2 {
+		t.Error("one connection has served all calls")
+	}
+}
+
+func TestEvictedConnectionStopsWaiting(t *testing.T) {
+	limiter := NewPreAuthLimiter(1)
 	client, server := net.Pipe()
 	defer client.Close()
-	pc := &pendingConn{Conn: server, slot: NewPreAuthLimiter(0).Acquire(server), throttle: newConnThrottle(), maxBytes: maxUnauthenticatedBytes}
-	defer pc.Close()
-	go client.Write(make([]byte, 4*maxUnauthenticatedBytes))
-	for range 2 {
-		if _, err := pc.Read(make([]byte, 2*maxUnauthenticatedBytes)); err != nil {
-			t.Fatal(err)
+	pc := limiter.newConn(server)
+	pc.throttle.wait = func(*resource.Throttle) {
+		other, _ := net.Pipe()
+		defer limiter.newConn(other).Close()
+		if pc.throttle.ctx.Err() == nil {
+			t.Error("the connection would still wait")
 		}
-		pc.admit(connectionOwner{}) // the server has parsed the header
+	}
+	go client.Write(make([]byte, 2*freeRequestBytes))
+	if n, err := pc.Read(make([]byte, 2*freeRequestBytes)); n != 0 || !errors.Is(err, net.ErrClosed) {
+		t.Errorf("read %d bytes: %v", n, err)
 	}
 }
 

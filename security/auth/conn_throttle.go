@@ -28,16 +28,17 @@ type connThrottle struct {
 	current  atomic.Pointer[resource.Throttle]
 	received atomic.Int64 // bytes since the last write
 	wait     func(*resource.Throttle)
+	open     context.Context // no wait outlasts it
 
 	mu     sync.Mutex      // guards the fields below
 	ctx    context.Context // of the waits; see setDeadline
 	cancel context.CancelFunc
 }
 
-func newConnThrottle() *connThrottle {
-	t := &connThrottle{}
+func newConnThrottle(open context.Context) *connThrottle {
+	t := &connThrottle{open: open}
 	t.wait = t.awaitAdmission
-	t.ctx, t.cancel = context.WithCancel(context.Background())
+	t.ctx, t.cancel = context.WithCancel(open)
 	t.setUser(AnonymousUser)
 	return t
 }
@@ -82,17 +83,16 @@ func (t *connThrottle) setDeadline(deadline time.Time) {
 		return
 	}
 	if t.cancel(); deadline.IsZero() {
-		t.ctx, t.cancel = context.WithCancel(context.Background())
+		t.ctx, t.cancel = context.WithCancel(t.open)
 	} else {
-		t.ctx, t.cancel = context.WithDeadline(context.Background(), deadline)
+		t.ctx, t.cancel = context.WithDeadline(t.open, deadline)
 	}
 }
 
 // ThrottleHandshake wraps conn so that reads wait as those of an anonymous HTTP request do, until ctx ends or done is
 // called. A TLS handshake that arrives in tiny records costs much more CPU time than it takes to send.
 func ThrottleHandshake(ctx context.Context, conn net.Conn) (wrapped net.Conn, done func()) {
-	t := newConnThrottle()
-	t.ctx, t.cancel = context.WithCancel(ctx)
+	t := newConnThrottle(ctx)
 	return &throttledConn{conn, t}, func() {
 		t.setUser("")
 		t.cancel()

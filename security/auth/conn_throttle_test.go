@@ -8,7 +8,7 @@ import (
 )
 
 func TestWhoWaitsOnAConnection(t *testing.T) {
-	conn, waited := newConnThrottle(), ""
+	conn, waited := newConnThrottle(t.Context()), ""
 	conn.wait = func(throttle *resource.Throttle) { waited = throttle.User }
 	f := func(what string, reads int, writes bool, want string) {
 		t.Helper()

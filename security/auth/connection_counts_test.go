@@ -103,7 +103,7 @@ func TestClosingAConnectionCancelsItsRequest(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			l := NewPreAuthLimiter(1)
 			c, _ := net.Pipe()
-			pc := &pendingConn{Conn: c, slot: l.Acquire(c), throttle: newConnThrottle()}
+			pc := l.newConn(c)
 			defer pc.Close()
 			ctx := ConnContext(t.Context(), pc)
 			end(l, pc)

@@ -104,7 +104,7 @@ func TestRefusedHeaderStaysRefused(t *testing.T) {
 	client, server := net.Pipe()
 	defer client.Close()
 	limiter := NewPreAuthLimiter(0)
-	pc := &pendingConn{Conn: server, slot: limiter.Acquire(server), throttle: newConnThrottle()}
+	pc := limiter.newConn(server)
 	defer pc.Close()
 	pc.header.counting.Store(true)
 	go client.Write(make([]byte, 4*freeHeaderBytes))

@@ -11,7 +11,7 @@ func TestLinksHaveSharesOfTheirOwn(t *testing.T) {
 	l.users = newConnectionCounts(20<<20, 1<<20)
 	open := func(creator, link string) (user string, ok bool) {
 		c, _ := net.Pipe()
-		pc := &pendingConn{Conn: c, slot: l.Acquire(c), throttle: newConnThrottle()}
+		pc := l.newConn(c)
 		t.Cleanup(func() { pc.Close() })
 		r, ok := AdmitLink(httptest.NewRequestWithContext(ConnContext(t.Context(), pc), "GET", "/", nil), &Principal{User: creator}, link)
 		if LoginOf(r.Context()) != nil {

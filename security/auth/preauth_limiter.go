@@ -3,7 +3,6 @@ package auth
 import (
 	"container/list"
 	"context"
-	"errors"
 	"net"
 	"net/http"
 	"sync"
@@ -176,7 +175,12 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &pendingConn{Conn: c, slot: l.limiter.Acquire(c), throttle: newConnThrottle()}, nil
+	return l.limiter.newConn(c), nil
+}
+
+func (l *PreAuthLimiter) newConn(c net.Conn) *pendingConn {
+	slot := l.Acquire(c)
+	return &pendingConn{Conn: c, slot: slot, throttle: newConnThrottle(slot.open)}
 }
 
 // pendingConn is a connection that holds a slot until it authenticates.
@@ -186,24 +190,23 @@ type pendingConn struct {
 	active, admitted atomic.Bool
 	header           headerCounter
 	throttle         *connThrottle
-	// If maxBytes is not 0, reads fail once the connection has received more than that without authenticating. It is set
-	// before the first read, and only Read uses received.
-	maxBytes, received int
+	// frames is nil except for gRPC. It is set before the first read.
+	frames *frameLimiter
 }
-
-var errTooMuchData = errors.New("the client has sent too much data without authenticating")
 
 // Read implements net.Conn.
 func (pc *pendingConn) Read(p []byte) (int, error) {
-	// Only earlier reads count, because the server has not seen the credentials that this one may return.
-	if pc.maxBytes > 0 && pc.received > pc.maxBytes && !pc.admitted.Load() {
-		return 0, errTooMuchData
+	if pc.frames != nil && !pc.admitted.Load() {
+		return pc.frames.read(p, pc.read)
 	}
+	return pc.read(p)
+}
+
+func (pc *pendingConn) read(p []byte) (int, error) {
 	if pc.header.refused.Load() {
 		return 0, errTooManyLargeHeaders
 	}
 	n, err := pc.Conn.Read(p)
-	pc.received += n
 	if n > 0 && !pc.active.Swap(true) {
 		pc.slot.MarkActive()
 	}
@@ -211,7 +214,9 @@ func (pc *pendingConn) Read(p []byte) (int, error) {
 		pc.header.refused.Store(true)
 		return 0, errTooManyLargeHeaders
 	}
-	pc.throttle.afterRead(n)
+	if pc.throttle.afterRead(n); n > 0 && pc.slot.open.Err() != nil {
+		return 0, net.ErrClosed // the connection has lost its slot, so no limit would cover the work on these bytes
+	}
 	return n, err
 }
 
@@ -249,10 +254,7 @@ func (pc *pendingConn) Close() error {
 }
 
 // interrupt makes all reads and writes fail and cancels the request, so that the server closes the connection.
-func (pc *pendingConn) interrupt() error {
-	pc.throttle.setDeadline(time.Now())
-	return pc.slot.closeConn()
-}
+func (pc *pendingConn) interrupt() error { return pc.slot.closeConn() }
 
 // admit counts the connection against the user of its first login, and releases its slot. It returns
 // false if there is no room for the connection; see connectionCounts.

@@ -133,7 +133,7 @@ func TestConnectionsPerUser(t *testing.T) {
 	f := func(user string, want bool) net.Conn {
 		t.Helper()
 		c, _ := net.Pipe()
-		pc := &pendingConn{Conn: c, slot: limiter.Acquire(c), throttle: newConnThrottle()}
+		pc := limiter.newConn(c)
 		t.Cleanup(func() { pc.Close() })
 		if got := pc.admit(connectionOwner{user: user}); got != want {
 			t.Errorf("%s is admitted: %v", user, got)

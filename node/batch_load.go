@@ -60,7 +60,7 @@ func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused 
 // removes the files of builds that a crash interrupted.
 func (n *Node) newBuildService() (*remotebuild.Service, error) {
 	s := &remotebuild.Service{
-		Run: load.NewJobRunner(n.memory).Run, Dir: filepath.Join(n.cfg.DataDir, "segment-builds"), FS: n.temp,
+		Run: load.NewJobRunner(n.memory).Run, Dir: filepath.Join(n.cfg.DataDir, "segment-builds"), FS: n.tempFS(resource.DiskLocal),
 		DialOptions: api.DialOptions(n.cfg.Secret, api.WithDialer(n.dialer())),
 	}
 	return s, os.RemoveAll(s.Dir)

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -50,11 +52,12 @@ func (c Config) openDeepStore(ctx context.Context, uri string, opt objstore.Opti
 
 // checkDeepStoreSpace implements objstore.Options.CheckSpace.
 func checkDeepStoreSpace(dir, key string, bytes int64) error {
-	level := resource.DiskArchive
-	if slices.ContainsFunc(rowPrefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
-		level = resource.DiskRows
+	holdsRows := slices.ContainsFunc(rowPrefixes, func(p string) bool { return strings.HasPrefix(key, p) })
+	// A wipe replaces objects, which takes no more space once it is done.
+	if _, err := os.Stat(filepath.Join(dir, key)); holdsRows && err != nil {
+		return resource.DiskRows.CheckDir(dir, bytes)
 	}
-	return level.CheckDir(dir, bytes)
+	return resource.DiskArchive.CheckDir(dir, bytes)
 }
 
 // dialer returns the function that connects to other nodes. Nil means plain TCP.

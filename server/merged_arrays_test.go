@@ -111,6 +111,7 @@ func TestMergedRowsAreBounded(t *testing.T) {
 		f.exec(set("a"))
 		f.exec(set("b"))
 		expectCode(t, f.conn, set("c"), "54000")
+		expectCode(t, f.conn, "BEGIN;"+set("c")+"; COMMIT", "54000")
 		f.exec(set("b"))
 
 		f.first.stream.Add(0, `{"id":1,"c":"rejected"}`)

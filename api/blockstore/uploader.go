@@ -71,7 +71,7 @@ type Uploader struct {
 	held     map[string]*upload // by block ID
 	pending  map[*upload]bool   // the objects whose upload has neither succeeded nor been abandoned
 	buffered int                // total size of the objects that are not uploaded yet
-	lastErr  error              // outcome of the latest upload attempt
+	lastErr  error              // outcome of the latest upload attempt; nil while nothing is pending
 	uploaded int                // number of objects that have been stored
 	progress chan struct{}      // closed and replaced whenever an attempt ends
 	renewing bool               // runRenewals is running
@@ -303,7 +303,9 @@ func (u *Uploader) send(ctx context.Context, up *upload) {
 		if up.stored || abandoned {
 			u.buffered -= len(up.object.data)
 			up.object.data = nil
-			delete(u.pending, up)
+			if delete(u.pending, up); len(u.pending) == 0 {
+				u.lastErr = nil // its cause may be gone by the next upload
+			}
 		}
 		close(u.progress)
 		u.progress = make(chan struct{})

@@ -3,6 +3,7 @@ package stmt
 import (
 	"context"
 	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -25,7 +26,8 @@ import (
 // it is too late to reject them. The commit therefore has them merged beforehand too.
 //
 // That check does not see concurrent commits, so together they can exceed segment.MaxMergedArrayBytes or
-// upsert.MaxInheritedBytes. To bound the excess, a broker lets only mergeSlots bytes of a table be between their check and their commit.
+// upsert.MaxInheritedBytes. To bound the excess, a broker lets only mergeSlots bytes of a table be between their check and
+// their commit.
 //
 // A sum has no room for an excess. As in the escrow method (O'Neil, 1986), the commit therefore states how far
 // concurrent commits may have moved the table's sums, which is the room that its own sums have left.
@@ -38,10 +40,10 @@ func (env *Env) CheckMerges(ctx context.Context, writes *txn.WriteSet, rows txn.
 	if stored := env.ClusterState().Tables[rows.Table]; stored != nil && stored.Def != nil && stored.Def.Schema.Version < t.Schema.Version {
 		t = stored.Def // servers merge the rows before the transaction's ALTER TABLE widens or drops a column
 	}
-	if !t.NeedsMergeCheck(rows.Rows, rows.Bytes) {
+	if !t.MergeCanFail() && !rows.LongValues {
 		return txn.MergeCheck{Release: func() {}}, nil
 	}
-	leave, err := env.admitMerges(ctx, rows)
+	leave, err := env.admitMerges(ctx, t, rows)
 	if err != nil {
 		return check, err
 	}
@@ -83,17 +85,20 @@ func mayRestartSums(u *schema.UpsertConfig, rows txn.MergedRows) bool {
 	return u.TTL > 0 || (u.Compare != "" || len(u.Comparisons) > 0) && 0 < rows.Tombstones && rows.Tombstones < rows.Rows
 }
 
-// mergeSlots is the number of Services.MergeSlots of each table. A commit takes one for each byte of its rows.
+// mergeSlots is the number of Services.MergeSlots of each table. A commit takes one for each byte of rows with arrays
+// or long values.
 const mergeSlots = segment.MaxMergedArrayBytes
 
 // NewMergeSlots returns the value for Services.MergeSlots.
 func NewMergeSlots() *resource.KeyedSlots { return &resource.KeyedSlots{PerKey: mergeSlots} }
 
 // admitMerges waits until the broker may check and commit rows. A contended commit excludes the table's other commits.
-func (env *Env) admitMerges(ctx context.Context, rows txn.MergedRows) (leave func(), _ error) {
-	slots := int(rows.Bytes)
-	if rows.Contended {
+func (env *Env) admitMerges(ctx context.Context, t *schema.Table, rows txn.MergedRows) (leave func(), _ error) {
+	slots := 1
+	if how := t.MergedBy(); rows.Contended {
 		slots = mergeSlots
+	} else if rows.LongValues || slices.Contains(how, schema.Append) || slices.Contains(how, schema.Union) {
+		slots = int(rows.Bytes)
 	}
 	limited, done := env.BeginPlanning(ctx, "") // for cancellation and the statement timeout
 	defer done()

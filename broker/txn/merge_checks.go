@@ -10,7 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/retry"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // MergedRows describes the blocks with Change.Merged that a commit adds to one table.
@@ -20,8 +22,32 @@ type MergedRows struct {
 	Drift      uint64 // see rowblock.SumDrift
 	Rows       uint64
 	Tombstones uint64 // see pb.WriteBlock
+	LongValues bool   // see MergesLongValues
 	// Contended is true if concurrent commits have invalidated an earlier check of these rows.
 	Contended bool
+}
+
+// longValueBytes is the size from which a value can make a merged row much larger. Shorter values add less than
+// upsert.MaxInheritedBytes even if they fill all columns.
+const longValueBytes = 16 << 10
+
+// MergesLongValues reports whether rows have a long string or array that later versions of its key can inherit. A commit
+// of such rows needs Txn.CheckMerges with any strategy. Other commits, such as most bulk loads, are spared its cost.
+func MergesLongValues(t *schema.Table, rows *column.Batch) bool {
+	if !t.MergesRows() || !t.Config.Upsert.Partial {
+		return false
+	}
+	for _, v := range rows.Cols {
+		if kind := v.Kind(); kind != schema.KindBytes && kind != schema.KindList {
+			continue
+		}
+		for i := range rows.N {
+			if v.Value(i).VariableBytes() >= longValueBytes {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // MergeCheck is the result of a successful call of Txn.CheckMerges.
@@ -75,7 +101,7 @@ func (s *WriteSet) mergedRows() map[uint32]MergedRows {
 			sum := byTable[c.Table]
 			byTable[c.Table] = MergedRows{
 				Table: c.Table, Bytes: sum.Bytes + int64(c.Block.Bytes), Drift: sum.Drift + c.Block.SumDrift,
-				Rows: sum.Rows + c.Block.Rows, Tombstones: sum.Tombstones + c.Block.Tombstones,
+				Rows: sum.Rows + c.Block.Rows, Tombstones: sum.Tombstones + c.Block.Tombstones, LongValues: sum.LongValues || c.LongValues,
 			}
 		}
 	}

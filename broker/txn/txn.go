@@ -55,7 +55,7 @@ type Txn struct {
 	// table. It must be set before the first write to a temporal table.
 	SearchKeys KeySearch
 	// CheckMerges fails if a partial upsert of the rows that s adds to a table would overflow a sum or
-	// an array.
+	// an array, or inherit too much.
 	CheckMerges func(ctx context.Context, s *WriteSet, rows MergedRows) (MergeCheck, error)
 	// AwaitTableLocks acquires table locks for the transaction, waiting for them if necessary.
 	AwaitTableLocks func(ctx context.Context, tables []locks.Table) error

@@ -90,9 +90,9 @@ func (tx *Txn) FlushWrites(ctx context.Context) error {
 			return err
 		}
 		tx.buffers = slices.Delete(tx.buffers, 0, 1) // reslicing would keep the rows reachable
-		keys := MergeKeys(l.claims...)
+		keys, longValues := MergeKeys(l.claims...), MergesLongValues(l.table, l.rows)
 		for _, b := range blocks {
-			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Name: l.table.Schema.Name, Block: b, Merged: l.table.MergesRows(), Keys: keys})
+			tx.Writes.add(tx.WriteIndex, Change{Table: l.table.ID, Name: l.table.Schema.Name, Block: b, Merged: l.table.MergesRows(), LongValues: longValues, Keys: keys})
 			keys = nil
 		}
 	}

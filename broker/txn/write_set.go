@@ -29,6 +29,7 @@ type Change struct {
 	ReferencedRows []*pb.SegmentRows
 	Block          *pb.WriteBlock
 	Merged         bool // servers merge the rows of Block with earlier ones; see schema.Table.MergesRows
+	LongValues     bool // see MergesLongValues
 	// guard is true if Txn.Guard added the change.
 	guard bool
 	// totalInlineBytes is the size of the rows that this change and all earlier ones keep on the broker. It is set

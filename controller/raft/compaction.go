@@ -31,7 +31,9 @@ func request(due chan<- struct{}) {
 // countBytes records the size of an applied command, and requests a compaction when one is due.
 func (f *fsm) countBytes(n int) {
 	f.uncompacted += n
-	if f.uncompacted >= f.compactBytes || f.uncompacted >= lowDiskCompactBytes && f.disk.IsFull() {
+	// Compacting less than the size of a snapshot would cost more than it frees.
+	worthwhile := int64(f.uncompacted) >= max(lowDiskCompactBytes, f.snapshotBytes.Load())
+	if f.uncompacted >= f.compactBytes || worthwhile && f.disk.IsFull() {
 		f.uncompacted = 0
 		request(f.compactionDue)
 	}
@@ -39,7 +41,7 @@ func (f *fsm) countBytes(n int) {
 
 // runCompactionLoop takes a snapshot whenever a compaction is due, and deletes the entries that the
 // previous one covered. The log so retains between CompactBytes and twice that for slow followers and
-// the archive. It also takes the snapshots that countTime requests. It runs until the node closes.
+// the archive, or less on a nearly full disk. It also takes the snapshots that countTime requests. It runs until the node closes.
 func (n *Node) runCompactionLoop() {
 	var previous uint64
 	for {

@@ -36,13 +36,14 @@ type fsm struct {
 	stopped error // why the fsm is halted
 
 	snapshotIndex atomic.Uint64
+	snapshotBytes atomic.Int64              // of the latest snapshot that this process has taken
 	applyingSince atomic.Pointer[time.Time] // nil between commands
 	lastApply     atomic.Pointer[time.Time] // when the latest command began
 
 	compactBytes  int // see Config.CompactBytes
 	uncompacted   int // bytes of the commands applied since a compaction was last due
 	compactionDue chan struct{}
-	disk          *disk.Monitor // at the level that fills first; may be nil
+	disk          *disk.Monitor // at resource.DiskTemporary, the first level to report a full disk; may be nil
 
 	replayTime  time.Duration // of the commands applied since a snapshot was last taken or due
 	replayLimit atomic.Int64  // the replayTime at which a snapshot is due

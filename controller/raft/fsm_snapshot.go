@@ -30,13 +30,15 @@ type snapshot struct {
 
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
-	if _, err := s.st.WriteTo(sink); err != nil {
+	size, err := s.st.WriteTo(sink)
+	if err != nil {
 		return fmt.Errorf("could not write snapshot: %w", errors.Join(err, sink.Cancel()))
 	}
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("could not close snapshot: %w", err)
 	}
 	s.fsm.snapshotIndex.Store(s.st.Index)
+	s.fsm.snapshotBytes.Store(size)
 	return nil
 }
 

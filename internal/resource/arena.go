@@ -83,17 +83,26 @@ func (a *Arena) Allocate(size int) (Block, error) {
 }
 
 func (a *Arena) allocateInFile(size int) ([]byte, error) {
-	if err := DiskLocal.CheckDir(a.Dir, int64(size)); err != nil {
+	// A failure here can ruin an index, so this level is lower than that of CheckRoom.
+	if err := DiskArchive.CheckDir(a.Dir, int64(size)); err != nil {
 		return nil, err
 	}
 	return vfs.AllocateInFile(a.Dir, size)
 }
 
-// CheckRoom returns an error that wraps ErrArenaFull if the user's files nearly fill the user's share. It lets a caller
-// stop before a step that a failure of Allocate would leave half done.
+// CheckRoom returns an error that wraps ErrArenaFull if the user's files nearly fill the user's share, or if the arena
+// uses files and the disk is full. It lets a caller stop before a step that a failure of Allocate would leave half done.
 func (a *Arena) CheckRoom() error {
-	if a != nil && a.Files.NearlyFull(a.user) {
+	if a == nil {
+		return nil
+	}
+	if a.Files.NearlyFull(a.user) {
 		return a.fullError()
+	}
+	if a.Files.Used() > 0 {
+		if err := DiskLocal.CheckDir(a.Dir, 0); err != nil {
+			return fmt.Errorf("%w: %w", ErrArenaFull, err)
+		}
 	}
 	return nil
 }

@@ -1,5 +1,7 @@
 package schema
 
+import "slices"
+
 // Model says how a table identifies and changes rows. It selects the strategy for SQL writes
 // (broker/stmt/dml), routing (broker/scatter) and row visibility (server/visibility). It is derived
 // from the config and never stored.
@@ -118,24 +120,9 @@ func (t *Table) Model() Model {
 // Source returns the source of the table's config.
 func (t *Table) Source() Source { return t.Config.Source() }
 
-// maxUncheckedRows and maxUncheckedBytes limit the writes that cannot make a row much larger by overwriting its values.
-const maxUncheckedRows, maxUncheckedBytes = 64, 16 << 10
-
-// NeedsMergeCheck reports whether a write of the given size must be merged on trial before its commit, because servers
-// can no longer reject it afterwards. That holds if a strategy can overflow, or if a large write can inherit long values.
-func (t *Table) NeedsMergeCheck(rows uint64, bytes int64) bool {
-	if !t.MergesRows() {
-		return false
-	}
-	large := rows > maxUncheckedRows || bytes > maxUncheckedBytes
-	for i, how := range t.MergedBy() {
-		kind := t.Schema.Fields[i].Type.Kind()
-		inheritsLong := how != "" && how != ForceOverwrite && (kind == KindBytes || kind == KindList)
-		if how == Append || how == Union || how == Increment || large && inheritsLong {
-			return true
-		}
-	}
-	return false
+// MergeCanFail reports whether servers merge a column of t with a strategy whose result can overflow.
+func (t *Table) MergeCanFail() bool {
+	return t.MergesRows() && slices.ContainsFunc(t.MergedBy(), func(s Strategy) bool { return s == Append || s == Union || s == Increment })
 }
 
 // MergesRows reports whether servers merge each new row with its key's previous row. That is the

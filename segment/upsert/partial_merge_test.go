@@ -257,6 +257,7 @@ func TestValuesAreMergedWithoutTheIndexLock(t *testing.T) {
 func TestInheritedBytesAreLimited(t *testing.T) {
 	const valueBytes = 1 << 20
 	const fitting = MaxInheritedBytes / valueBytes
+	errRejected := errors.New("the row was replaced with its previous version")
 	long, null := column.TextValue(strings.Repeat("x", valueBytes)), column.NullValue(schema.Text)
 	longList := column.Value{Type: schema.Text.AsList(), List: column.NewConst(long, 1).Flatten()}
 	emptyList := column.Value{Type: longList.Type, List: column.New(schema.Text, 0)}
@@ -272,7 +273,7 @@ func TestInheritedBytesAreLimited(t *testing.T) {
 		"many keys":     {schema.Overwrite, long, null, 200, 200, ErrBatchTooLarge},
 		"overwritten":   {schema.Overwrite, long, column.TextValue("y"), 200, 200, nil},
 		"appended":      {schema.Append, longList, emptyList, 1, 20_000, ErrBatchTooLarge},
-		"only one row":  {schema.Overwrite, column.TextValue(strings.Repeat("x", MaxInheritedBytes+1)), null, 1, 1, nil},
+		"only one row":  {schema.Overwrite, column.TextValue(strings.Repeat("x", MaxInheritedBytes+1)), null, 1, 1, errRejected},
 		"united arrays": {schema.Union, longList, emptyList, 2, 20_000, ErrBatchTooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -304,9 +305,13 @@ func TestInheritedBytesAreLimited(t *testing.T) {
 			merge := func(rows *column.Batch) error {
 				m := NewMerger(def)
 				m.Memory, m.OnOverflow, m.Indivisible = resource.NewAccount(5*MaxInheritedBytes), RejectRow, true
-				return resource.Abortable(func() error { _, err := m.Merge(x, *rows); return err })
+				err := resource.Abortable(func() error { _, err := m.Merge(x, *rows); return err })
+				for range m.Overflows() {
+					return errRejected
+				}
+				return err
 			}
-			if c.want != nil && c.keys == 1 {
+			if errors.Is(c.want, ErrBatchTooLarge) && c.keys == 1 {
 				both := add(nil, 0, c.stored)
 				both.Extend(record)
 				if err := merge(both); !errors.Is(err, c.want) {

@@ -64,7 +64,7 @@ type Service struct {
 	// blockSlots limits the large blocks that are being appended, and so by how much they can exceed the memory limit.
 	// Tables that merge rows use mergeSlots instead, because a small block of theirs can hold a slot for many seconds.
 	blockSlots, mergeSlots chan struct{}
-	// mergeTurns keeps one of mergeSlots free from each table, or from all tables of an owner who is not an administrator.
+	// mergeTurns stops one table, or the tables of one owner other than an administrator, from taking all mergeSlots.
 	mergeTurns resource.KeyedSlots
 
 	mu        sync.Mutex

@@ -82,9 +82,10 @@ type tableWriter struct {
 }
 
 type stagedBlock struct {
-	blocks []*pb.WriteBlock
-	spare  *column.Batch // the block's rows, if their memory can be reused
-	err    error
+	blocks     []*pb.WriteBlock
+	spare      *column.Batch // the block's rows, if their memory can be reused
+	err        error
+	longValues bool // see txn.MergesLongValues
 }
 
 func newTableWriter(ctx context.Context, memory *resource.Account, env *stmt.Env, t *schema.Table) *tableWriter {
@@ -353,10 +354,11 @@ func (w *tableWriter) stage() error {
 	carry, rejected := w.env.Txn.Writes.InlineBudget(), w.rejected
 	w.rejected = blockstore.Rejected{}
 	var b []*pb.WriteBlock
+	longValues := txn.MergesLongValues(w.table, rows)
 	safego.Go(nil, func() (err error) {
 		b, err = w.env.Txn.Writer.Stage(w.ctx, w.table, rows, rejected, carry)
 		return err
-	}, func(err error) { flight <- stagedBlock{b, spare, err} })
+	}, func(err error) { flight <- stagedBlock{b, spare, err, longValues} })
 	return nil
 }
 
@@ -385,7 +387,7 @@ func (w *tableWriter) awaitStaged() error {
 	r := <-w.inFlight
 	w.inFlight, w.spare = nil, r.spare
 	for _, b := range r.blocks {
-		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Name: w.table.Schema.Name, Block: b, Merged: w.table.MergesRows()})
+		w.staged = append(w.staged, txn.Change{Table: w.table.ID, Name: w.table.Schema.Name, Block: b, Merged: w.table.MergesRows(), LongValues: r.longValues})
 	}
 	return r.err
 }
@@ -425,12 +427,8 @@ func (w *tableWriter) finish() error {
 // detection, so these rows cannot be combined with others. The keys of an upsert table reach the commit
 // only through takeChanges, and rejected records only through stage. Group commit would skip txn.Txn.CheckMerges.
 func (w *tableWriter) ownCommit() bool {
-	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || (w.table.Model().KeepsHistory() || w.needsMergeCheck()) && !w.env.Txn.DefersCommit()
-}
-
-// needsMergeCheck reports whether the rows that are not staged yet need txn.Txn.CheckMerges.
-func (w *tableWriter) needsMergeCheck() bool {
-	return w.rows != nil && w.table.MergesRows() && w.table.NeedsMergeCheck(uint64(w.rows.N), int64(txn.BatchSize(w.rows)))
+	return w.read != nil || w.keysUnchecked || w.rejected.Count > 0 || !w.env.Txn.DefersCommit() &&
+		(w.table.Model().KeepsHistory() || w.table.MergeCanFail() || w.rows != nil && txn.MergesLongValues(w.table, w.rows))
 }
 
 // setBase enables conflict detection for a write to a temporal table. It records the commit that

@@ -35,7 +35,7 @@ PITFALLS = [
     ("retention ignores row visibility", T + "/expire.go",
      "col.retainEffective(events, state, r)", "_ = state", T, "TestExpiredPreservesRetainedResults"),
     ("expiry drops rows pinned by a tag", "server/expiry/expiry.go",
-     "range h.Pins {", "range h.Pins[:0] {", "node", "TestTemporalHistoryRetention"),
+     "{recent}, h.Pins...)", "{recent}, h.Pins[:0]...)", "node", "TestTemporalHistoryRetention"),
     ("time travel uses the current schema", "api/clusterview/state.go",
      "t.SchemaAt(commit)", "t.SchemaAt(1 << 62)", "node", "TestTemporal"),
     ("scattered corrections defeat block pruning", T + "/zone_map.go",

@@ -82,3 +82,20 @@ func TestConcurrentDDL(t *testing.T) {
 	}
 	sessions.Wait()
 }
+
+// The consumer of the table's old segment must not try to append the rows that the statement writes again.
+func TestAddingVersioningRejectsNoRows(t *testing.T) {
+	t.Parallel()
+	n := startSecuredNode(t, nil)
+	conn := connect(t, n)
+	for range 5 {
+		run(t, conn, "CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1)")
+		run(t, conn, "SELECT * FROM t")
+		run(t, conn, "ALTER TABLE t ADD SYSTEM VERSIONING")
+		run(t, conn, "SELECT * FROM t")
+		run(t, conn, "DROP TABLE t")
+	}
+	if state := describe(n); strings.Contains(state, "records rejected") {
+		t.Error(state)
+	}
+}

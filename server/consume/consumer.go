@@ -265,6 +265,16 @@ func (c *Consumer) endReachedInState() *pb.Segment {
 	return seg
 }
 
+// droppedBySchemaChange reports whether the consumer's segment belongs to a write partition, and a change of the table's
+// columns has removed it from the cluster state, as ADD SYSTEM VERSIONING does. The next blocks do not fit its columns.
+func (c *Consumer) droppedBySchemaChange() bool {
+	if !schema.IsWritePartition(c.seg.Partition) {
+		return false
+	}
+	t := c.env.View.State().Tables[c.seg.TableId]
+	return t != nil && t.Def != nil && t.Def.Schema.Version > c.seg.SchemaVersion && t.Segment(c.seg.Name) == nil
+}
+
 // streamConfig returns the current stream config. Thresholds can change while a segment is
 // consuming.
 func (c *Consumer) streamConfig() *schema.StreamConfig { return streamOf(c.rt.Def()) }

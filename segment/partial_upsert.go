@@ -114,6 +114,19 @@ func CheckMerged(f *schema.Field, how schema.Strategy, old, merged column.Value)
 		how, f.Name, MaxMergedArrayBytes>>20)
 }
 
+// MaxInheritedBytes limits the strings and arrays that a row takes from its previous version, so that writes to
+// different columns cannot grow it beyond what a segment build can hold. It also limits the total of a stream record's rows.
+const MaxInheritedBytes = 32 << 20
+
+// CheckInherited returns the error 54000 if the bytes that a row has inherited exceed MaxInheritedBytes.
+func CheckInherited(bytes int64) error {
+	if bytes <= MaxInheritedBytes {
+		return nil
+	}
+	return sqlerr.New("54000", "a partial upsert can inherit at most %d MiB of strings and arrays from the previous version of its row", MaxInheritedBytes>>20).
+		WithHint("Overwrite the long values, or delete the row.")
+}
+
 // arrayBytes returns the size of an array as MaxMergedArrayBytes defines it.
 func arrayBytes(array column.Value) int {
 	if array.Null {

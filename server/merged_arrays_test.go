@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
-	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
 // The servers have pools of different sizes, so they divide the batches differently.
@@ -106,7 +105,7 @@ func TestMergedRowsAreBounded(t *testing.T) {
 		f := startFeedCluster(t, 1)
 		f.exec(`CREATE TABLE fed (id int PRIMARY KEY, a text, b text, c text) WITH (mode = partial_upsert, stream.writable = true, ` + fedStream + ")")
 		set := func(column string) string {
-			return fmt.Sprintf("INSERT INTO fed (id, %s) VALUES (1, repeat('x', %d))", column, upsert.MaxInheritedBytes/2+1)
+			return fmt.Sprintf("INSERT INTO fed (id, %s) VALUES (1, repeat('x', %d))", column, segment.MaxInheritedBytes/2+1)
 		}
 		f.exec(set("a"))
 		f.exec(set("b"))

@@ -26,7 +26,7 @@ import (
 // it is too late to reject them. The commit therefore has them merged beforehand too.
 //
 // That check does not see concurrent commits, so together they can exceed segment.MaxMergedArrayBytes or
-// upsert.MaxInheritedBytes. To bound the excess, a broker lets only mergeSlots bytes of a table be between their check and
+// segment.MaxInheritedBytes. To bound the excess, a broker lets only mergeSlots bytes of a table be between their check and
 // their commit.
 //
 // A sum has no room for an excess. As in the escrow method (O'Neil, 1986), the commit therefore states how far

@@ -28,7 +28,7 @@ type MergedRows struct {
 }
 
 // longValueBytes is the size from which a value can make a merged row much larger. Shorter values add less than
-// upsert.MaxInheritedBytes even if they fill all columns.
+// segment.MaxInheritedBytes even if they fill all columns.
 const longValueBytes = 16 << 10
 
 // MergesLongValues reports whether rows have a long string or array that later versions of its key can inherit. A commit

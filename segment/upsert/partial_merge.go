@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -23,7 +22,7 @@ type Merger struct {
 	Memory     *resource.Account
 	OnOverflow OverflowAction
 	// Indivisible says that the caller cannot retry with fewer rows. Merge then reads only a few previous values at a
-	// time, so that it reaches MaxInheritedBytes before it exhausts Memory. The result is the same.
+	// time, so that it reaches segment.MaxInheritedBytes before it exhausts Memory. The result is the same.
 	Indivisible bool
 
 	fields     []schema.Field
@@ -47,7 +46,7 @@ type Merger struct {
 }
 
 // OverflowAction says what becomes of a row that overflows a sum, grows an array beyond segment.MaxMergedArrayBytes,
-// or inherits more than MaxInheritedBytes.
+// or inherits more than segment.MaxInheritedBytes.
 type OverflowAction uint8
 
 const (
@@ -69,13 +68,10 @@ var ErrBatchTooLarge = errors.New("too many rows")
 var (
 	errManyOverflows = fmt.Errorf("%w overflow their partial upsert strategy", ErrBatchTooLarge)
 	errInheritsMuch  = fmt.Errorf("%w inherit long values from their previous versions; the rows of one record can inherit at most %d MiB",
-		ErrBatchTooLarge, MaxInheritedBytes>>20)
+		ErrBatchTooLarge, segment.MaxInheritedBytes>>20)
 )
 
 const (
-	// MaxInheritedBytes limits the strings and arrays that a row takes from its previous version, so that writes to
-	// different columns cannot grow it beyond what a segment build can hold. It also limits the total of a stream record's rows.
-	MaxInheritedBytes = 32 << 20
 	// maxRemergedRows limits the product of a batch's rows and its rejected rows. Each rejected row repeats the merge,
 	// which takes quadratic time.
 	maxRemergedRows = 1 << 18
@@ -190,7 +186,7 @@ func (m *Merger) mergeOnce(x *Index, rows column.Batch) (column.Batch, []uint64,
 	}()
 	allowance := int64(math.MaxInt64)
 	if m.OnOverflow == RejectRow && rows.N > 1 {
-		allowance = MaxInheritedBytes
+		allowance = segment.MaxInheritedBytes
 	}
 	m.allowance = allowance
 	old, err := m.lookUp(x, &rows)
@@ -252,17 +248,12 @@ func (m *Merger) column(field int, fresh, was *column.Vector) *column.Vector {
 		r, allowance := &m.before[k], m.allowance
 		err := m.appendMerged(out, field, fresh.Value(k), was)
 		// A late row only repeats the previous version.
-		if r.inherited += allowance - m.allowance; err == nil && r.inherited > MaxInheritedBytes && !r.late && m.OnOverflow != GrowArray {
-			err = errRowInheritsMuch()
+		if r.inherited += allowance - m.allowance; err == nil && !r.late && m.OnOverflow != GrowArray {
+			err = segment.CheckInherited(r.inherited)
 		}
 		r.overflow = cmp.Or(r.overflow, err)
 	}
 	return out
-}
-
-func errRowInheritsMuch() error {
-	return sqlerr.New("54000", "a partial upsert can inherit at most %d MiB of strings and arrays from the previous version of its row", MaxInheritedBytes>>20).
-		WithHint("Overwrite the long values, or delete the row.")
 }
 
 // appendMerged appends the merged value of the batch's next row to out, which holds those of the earlier rows.

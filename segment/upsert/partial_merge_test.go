@@ -221,7 +221,7 @@ func TestUnionOfUncommittedRowsObeysLimits(t *testing.T) {
 		sqlerr.QueryCanceled: resource.NewPool(1<<30).Open(canceled, 0, func(error) {}),
 	} {
 		m := Merger{Memory: memory, fields: []schema.Field{{Type: typ}}, strategies: []schema.Strategy{schema.Union}, before: []priorRow{{}, {kind: inBatch}}}
-		m.allowance = MaxInheritedBytes
+		m.allowance = segment.MaxInheritedBytes
 		if err := resource.Abortable(func() error { m.column(0, rows, nil); return nil }); sqlerr.Code(err) != want {
 			t.Errorf("got %v, want %s", err, want)
 		}
@@ -256,7 +256,7 @@ func TestValuesAreMergedWithoutTheIndexLock(t *testing.T) {
 // Whether a record inherits too much must not depend on where its previous versions are, or on free memory.
 func TestInheritedBytesAreLimited(t *testing.T) {
 	const valueBytes = 1 << 20
-	const fitting = MaxInheritedBytes / valueBytes
+	const fitting = segment.MaxInheritedBytes / valueBytes
 	errRejected := errors.New("the row was replaced with its previous version")
 	long, null := column.TextValue(strings.Repeat("x", valueBytes)), column.NullValue(schema.Text)
 	longList := column.Value{Type: schema.Text.AsList(), List: column.NewConst(long, 1).Flatten()}
@@ -273,7 +273,7 @@ func TestInheritedBytesAreLimited(t *testing.T) {
 		"many keys":     {schema.Overwrite, long, null, 200, 200, ErrBatchTooLarge},
 		"overwritten":   {schema.Overwrite, long, column.TextValue("y"), 200, 200, nil},
 		"appended":      {schema.Append, longList, emptyList, 1, 20_000, ErrBatchTooLarge},
-		"only one row":  {schema.Overwrite, column.TextValue(strings.Repeat("x", MaxInheritedBytes+1)), null, 1, 1, errRejected},
+		"only one row":  {schema.Overwrite, column.TextValue(strings.Repeat("x", segment.MaxInheritedBytes+1)), null, 1, 1, errRejected},
 		"united arrays": {schema.Union, longList, emptyList, 2, 20_000, ErrBatchTooLarge},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -304,7 +304,7 @@ func TestInheritedBytesAreLimited(t *testing.T) {
 			}
 			merge := func(rows *column.Batch) error {
 				m := NewMerger(def)
-				m.Memory, m.OnOverflow, m.Indivisible = resource.NewAccount(5*MaxInheritedBytes), RejectRow, true
+				m.Memory, m.OnOverflow, m.Indivisible = resource.NewAccount(5*segment.MaxInheritedBytes), RejectRow, true
 				err := resource.Abortable(func() error { _, err := m.Merge(x, *rows); return err })
 				for range m.Overflows() {
 					return errRejected
@@ -341,7 +341,7 @@ func TestErasureDoesNotChangeInheritedBytes(t *testing.T) {
 	}}, Config: &schema.TableConfig{Upsert: &schema.UpsertConfig{Partial: true, Default: schema.Overwrite}}}
 	x := New(*RuleOf(def), 0, nil, nil)
 	defer x.Close()
-	for inheriting, want := range map[int]error{MaxInheritedBytes / valueBytes: nil, MaxInheritedBytes/valueBytes + 1: ErrBatchTooLarge} {
+	for inheriting, want := range map[int]error{segment.MaxInheritedBytes / valueBytes: nil, segment.MaxInheritedBytes/valueBytes + 1: ErrBatchTooLarge} {
 		values := column.New(schema.Text, 0)
 		values.Append(column.TextValue(strings.Repeat("x", valueBytes)))
 		for range inheriting {

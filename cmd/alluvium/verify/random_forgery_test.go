@@ -252,7 +252,7 @@ func (f *forger) changeField(m protoreflect.Message) string {
 		m.Clear(d)
 		return name + " cleared"
 	case d.IsMap():
-		m.Mutable(d).Map().Set(protoreflect.ValueOf("x").MapKey(), m.Mutable(d).Map().NewValue())
+		m.Mutable(d).Map().Set(f.otherValue(d.MapKey().Default()).MapKey(), m.Mutable(d).Map().NewValue())
 		return name + " extended"
 	case d.IsList():
 		list := m.Mutable(d).List()

@@ -94,6 +94,25 @@ func TestUndropOnNewServer(t *testing.T) {
 	})
 }
 
+// The drop removes the only file of a segment that has not been uploaded, so the undrop has to rebuild it.
+func TestUndropOfSegmentThatIsNotDurable(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.call("POST", "/cluster/configs", []byte(`{"alluvium.restore.window":"24h"}`))
+		rows := c.write()
+		c.deep.down.Store(true)
+		c.exec("ALTER TABLE w ADD COLUMN added int") // ends the segment
+		eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) > 0 })
+		c.exec("DROP TABLE w")
+		time.Sleep(time.Minute)
+		c.deep.down.Store(false)
+		time.Sleep(10 * time.Minute)
+		c.exec("UNDROP TABLE w")
+		awaitResult(t, c.conn, "SELECT count(*) FROM w", fmt.Sprintln(rows))
+		c.awaitDurable(1)
+	})
+}
+
 // beforeUndrop calls do when a broker has authorized UNDROP TABLE.
 type beforeUndrop struct {
 	api.Controller

@@ -172,6 +172,7 @@ func New(cfg Config) *Broker {
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.deepStore.open = cfg.OpenDeepStore
 	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)
+	b.writer.Backpressure = write.NewBackpressure(b.scatter.Backlogged, cfg.Registerer)
 	cfg.Memory.AddCache(commitlog.CacheBytes, b.writer.CommitCache.SetCapacity)
 	b.scatter.AwaitBlocksWith(b.writer.AwaitBlocks)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})

@@ -21,8 +21,9 @@ import (
 )
 
 // startBacklog commits 2 MB of rows to table t while its consumer has no memory for them. resume frees that
-// memory and checks that the rows arrive. Its callers do not run in parallel, because the decoding budget is global.
-func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
+// memory and checks that the rows arrive, including those that the caller has added. Its callers do not run in
+// parallel, because the decoding budget is global.
+func startBacklog(t *testing.T) (conn *pgx.Conn, resume func(added int)) {
 	const rows = 2000
 	t.Cleanup(func() { time.Sleep(testutil.Timeout) }) // lets sleeping goroutines exit
 	c := newController(t, 1)
@@ -45,13 +46,13 @@ func startBacklog(t *testing.T) (conn *pgx.Conn, resume func()) {
 	limit := c.srv.segments.Memory.Limit.Swap(1) // the first row now exceeds the share that every owner may hold
 	exec(fmt.Sprintf("INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(2, %d) i", rows))
 	time.Sleep(5 * time.Second)
-	return conn, func() {
+	return conn, func(added int) {
 		t.Helper()
 		c.srv.segments.Memory.Limit.Store(limit)
 		pendingBuild(-1 << 50)
 		var got int
-		if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&got); err != nil || got != rows {
-			t.Fatalf("got %d rows, %v; want %d", got, err, rows)
+		if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&got); err != nil || got != rows+added {
+			t.Fatalf("got %d rows, %v; want %d", got, err, rows+added)
 		}
 	}
 }
@@ -65,7 +66,37 @@ func TestWaitingConsumerHoldsNoDecodingMemory(t *testing.T) {
 			t.Error("a part of the decoding budget is in use")
 		}
 		lease.Release()
-		resume()
+		resume(0)
+	})
+}
+
+func TestLargeWritesWaitForBacklog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conn, resume := startBacklog(t)
+		f := func(statement string, atLeast, below time.Duration, wantCode string) {
+			t.Helper()
+			start := time.Now()
+			_, err := conn.Exec(t.Context(), statement)
+			code, took := "", time.Since(start)
+			if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+				code = e.Code
+			}
+			if code != wantCode || (err == nil) != (wantCode == "") || took < atLeast || took >= below {
+				t.Errorf("%s: got %v after %v, want the code %q after %v to %v", statement, err, took, wantCode, atLeast, below)
+			}
+		}
+		const s, large = time.Second, "INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(1, 500) i"
+		f(large, 0, s, "") // a single commit is not a backlog
+		time.Sleep(s)
+		f(large, 10*s, 11*s, "")
+		f("SET statement_timeout = '2s'", 0, s, "")
+		f(large, 2*s, 3*s, sqlerr.QueryCanceled)
+		f("INSERT INTO t VALUES ('small')", 0, s, "")
+		f("CREATE TABLE u (s text)", 0, s, "")
+		f(strings.Replace(large, "INTO t", "INTO u", 1), 0, s, "")
+		resume(1001)
+		time.Sleep(s)
+		f(large, 0, s, "")
 	})
 }
 
@@ -79,7 +110,7 @@ func TestSmallWriteIsVisibleDuringPause(t *testing.T) {
 				t.Fatalf("%s: %v", statement, err)
 			}
 		}
-		resume()
+		resume(0)
 	})
 }
 
@@ -90,7 +121,7 @@ func TestQueryWaitsForSealedBacklog(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectCode(t, conn, "SELECT max(s) FROM t", sqlerr.QueryCanceled)
-		resume()
+		resume(0)
 	})
 }
 

@@ -253,7 +253,7 @@ func (x *QueryChunk) GetReadPositions() []*PartitionProgress {
 	return nil
 }
 
-// PartitionProgress says how far a server has read a stream partition.
+// PartitionProgress says how far a server has read a stream partition or a write partition.
 type PartitionProgress struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	TableId         uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
@@ -371,7 +371,7 @@ type ProgressResponse struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	HasLeader    bool                   `protobuf:"varint,1,opt,name=has_leader,json=hasLeader,proto3" json:"has_leader,omitempty"`          // a leader answered the server's last heartbeat
 	AppliedIndex uint64                 `protobuf:"varint,2,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // log index of the server's cluster state
-	Lagging      []*PartitionProgress   `protobuf:"bytes,3,rep,name=lagging,proto3" json:"lagging,omitempty"`                                // the replicas of stream partitions that have fallen behind
+	Lagging      []*PartitionProgress   `protobuf:"bytes,3,rep,name=lagging,proto3" json:"lagging,omitempty"`                                // the replicas that have fallen behind their stream or their commits
 	Fed          []*PartitionProgress   `protobuf:"bytes,4,rep,name=fed,proto3" json:"fed,omitempty"`                                        // all stream partitions that the server reads as a feeder
 	// By query ID: a running fragment of the query has computed within this many milliseconds.
 	ActiveWithinMillis map[string]int64 `protobuf:"bytes,5,rep,name=active_within_millis,json=activeWithinMillis,proto3" json:"active_within_millis,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`

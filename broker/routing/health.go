@@ -18,7 +18,7 @@ const (
 	Silent
 	// Overtaken replicas are Lagging, and another lagging replica of their partition is ahead of them.
 	Overtaken
-	// Lagging replicas of a stream partition have fallen behind the stream.
+	// Lagging replicas have fallen behind the stream or the commits of their partition.
 	Lagging
 	// Starting instances are still loading their segments.
 	Starting

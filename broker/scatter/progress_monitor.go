@@ -33,6 +33,8 @@ type progressMonitor struct {
 	asking  map[string]bool // instances with a request in flight
 	// fed holds, for each table that feeders ingest, the time as of which each stream partition is current.
 	fed map[uint32]map[uint32]time.Time
+	// backlogged holds the IDs of the tables for which Scatter.Backlogged is true.
+	backlogged map[uint32]bool
 }
 
 type progressReport struct {
@@ -122,10 +124,12 @@ func (m *progressMonitor) update(st *clusterview.State) routing.ReplicaRanks {
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.reports, func(id string, _ progressReport) bool { return st.Instances[id] == nil })
 	m.updateFed(st)
-	return m.rankReplicas()
+	lagging := m.laggingReplicas()
+	m.updateBacklogged(st, lagging)
+	return rankReplicas(lagging)
 }
 
-// laggingReplica is a replica of a stream partition that has fallen behind.
+// laggingReplica is a replica of a partition that has fallen behind its stream or its commits.
 type laggingReplica struct {
 	instance  string
 	rows      uint64
@@ -138,15 +142,55 @@ func (r laggingReplica) overtakes(other laggingReplica) bool {
 	return r.rows > other.rows || r.rows == other.rows && r.currentAt.Sub(other.currentAt) > maxSilentStaleness
 }
 
-// rankReplicas compares the lagging replicas of each partition. The caller holds m.mu.
-func (m *progressMonitor) rankReplicas() routing.ReplicaRanks {
+// laggingReplicas lists the lagging replicas of each partition. A replica with several lagging segments is as far as
+// the first of them. The caller holds m.mu.
+func (m *progressMonitor) laggingReplicas() map[partitionKey][]laggingReplica {
 	lagging := map[partitionKey][]laggingReplica{}
 	for instance, report := range m.reports {
+		first := map[partitionKey]*pb.PartitionProgress{}
 		for _, p := range report.Lagging {
-			key := partitionKey{p.TableId, p.Partition}
+			if key := (partitionKey{p.TableId, p.Partition}); first[key] == nil || p.Rows < first[key].Rows {
+				first[key] = p
+			}
+		}
+		for key, p := range first {
 			lagging[key] = append(lagging[key], laggingReplica{instance, p.Rows, report.currentAt(p)})
 		}
 	}
+	return lagging
+}
+
+// updateBacklogged recomputes m.backlogged. It ignores servers that do not answer, so that they neither hold up
+// writers nor pass for current. The caller holds m.mu.
+func (m *progressMonitor) updateBacklogged(st *clusterview.State, lagging map[partitionKey][]laggingReplica) {
+	m.backlogged = map[uint32]bool{}
+	for key, replicas := range lagging {
+		if !schema.IsWritePartition(key.partition) {
+			continue
+		}
+		behind, current := false, false
+		for _, instance := range st.Tables[key.table].Bucket(schema.BucketOfPartition(key.partition)).QueriedReplicas() {
+			if time.Since(m.reports[instance].asked) <= progressTimeout {
+				lags := slices.ContainsFunc(replicas, func(r laggingReplica) bool { return r.instance == instance })
+				behind, current = behind || lags, current || !lags
+			}
+		}
+		if behind && !current {
+			m.backlogged[key.table] = true
+		}
+	}
+}
+
+// Backlogged reports whether all replicas of one of a table's buckets have fallen behind its commits, so that
+// queries on the table have to wait. The result changes every progressInterval.
+func (s *Scatter) Backlogged(table uint32) bool {
+	s.progress.mu.Lock()
+	defer s.progress.mu.Unlock()
+	return s.progress.backlogged[table]
+}
+
+// rankReplicas compares the lagging replicas of each partition.
+func rankReplicas(lagging map[partitionKey][]laggingReplica) routing.ReplicaRanks {
 	ranks := routing.ReplicaRanks{}
 	for key, replicas := range lagging {
 		if ranks[key.table] == nil {

@@ -78,6 +78,35 @@ func TestStaleResults(t *testing.T) {
 	f(0, 3*s, 2*s, "", "max_staleness is 2s, but "+unreachable)
 }
 
+// A table is backlogged only if no server that answers has a current replica of the bucket.
+func TestBacklogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newRig(t, "a", "b")
+		g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: &pb.Segment{
+			TableId: 1, Name: "s", Partition: schema.WritePartition, Status: pb.SegmentStatus_SEGMENT_CONSUMING, Replicas: []string{"a", "b"},
+		}}}}}
+		synctest.Wait()
+		f := func(server string, lagging []*pb.PartitionProgress, want bool) {
+			t.Helper()
+			m := &g.sc.progress
+			m.beginRequest(server)
+			m.endRequest(server, progressReport{&pb.ProgressResponse{Lagging: lagging}, time.Now()}, nil)
+			if m.update(g.sc.view.State()); g.sc.Backlogged(1) != want {
+				t.Errorf("after a report from %s: got %t, want %t", server, !want, want)
+			}
+		}
+		writes := []*pb.PartitionProgress{{TableId: 1, Partition: schema.WritePartition}}
+		f("a", nil, false)
+		f("b", writes, false)
+		f("a", writes, true)
+		f("a", []*pb.PartitionProgress{{TableId: 1, Partition: 0}}, false) // a stream's lag does not count
+		time.Sleep(2 * progressTimeout)
+		f("b", writes, true) // server a no longer answers
+		time.Sleep(2 * progressTimeout)
+		f("a", nil, false)
+	})
+}
+
 // A table is as stale as its least current partition, whichever server has last fed that partition.
 func TestFeederStaleness(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

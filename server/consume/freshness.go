@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
@@ -45,14 +46,18 @@ func (s *Service) Staleness(table, partition uint32) time.Duration {
 // stays below it, and brokers ask often enough to leave a replica before it is two seconds behind.
 const lagThreshold = 1200 * time.Millisecond
 
-// Progress returns the stream partitions whose consumers have fallen behind, and all stream
-// partitions that this server reads as a feeder.
+// Progress returns the partitions whose consumers have fallen behind, and all stream partitions that this server
+// reads as a feeder. A partition is listed once for each of its segments that lags.
 func (s *Service) Progress() (lagging, fed []*pb.PartitionProgress) {
+	st := s.env.View.State()
 	for _, c := range s.All() {
-		if c.reader.Tracker == nil {
-			continue
+		var staleness time.Duration
+		if schema.IsWritePartition(c.seg.Partition) {
+			staleness = c.commitLag(st.Tables[c.table.ID])
+		} else if c.reader.Tracker != nil {
+			staleness = c.reader.Tracker.Staleness()
 		}
-		if staleness := c.reader.Tracker.Staleness(); staleness > lagThreshold {
+		if staleness > lagThreshold {
 			lagging = append(lagging, &pb.PartitionProgress{
 				TableId: c.table.ID, Partition: c.seg.Partition, Rows: c.nextSeq(), StalenessMillis: staleness.Milliseconds(),
 			})
@@ -64,6 +69,27 @@ func (s *Service) Progress() (lagging, fed []*pb.PartitionProgress) {
 		}
 	}
 	return lagging, fed
+}
+
+// commitLag returns the time between the oldest commit that the consumer of a write partition still has to append and
+// the later commits to its bucket. It stops looking once that time exceeds lagThreshold. Both times come from the
+// controllers, so this server's clock does not matter, and a single large commit is not a lag.
+func (c *Consumer) commitLag(t *clusterview.Table) (lag time.Duration) {
+	next := c.nextSeq()
+	if end := c.endedSeg.Load(); end != nil && next >= end.FirstSeq+end.Rows {
+		return 0
+	}
+	bucket := t.Bucket(schema.BucketOfPartition(c.seg.Partition))
+	oldest := bucket.BlockOf(next)
+	if oldest == nil || bucket.PartitionID() != c.seg.Partition { // a rewrite may have replaced the partition
+		return 0
+	}
+	for block := range bucket.Blocks(next) {
+		if lag = time.Duration(block.TimeMicros-oldest.TimeMicros) * time.Microsecond; lag > lagThreshold {
+			break
+		}
+	}
+	return lag
 }
 
 // watchMoveTime is how long the cluster state watch may be disconnected while it fails over to

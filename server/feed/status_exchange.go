@@ -118,16 +118,9 @@ func (fd *Feed) backlogged() bool {
 func (f *feeder) awaitConsumers() error {
 	f.feed.leases.refresh(f.feed.backlogged())
 	for id := range f.table.Buckets() {
-		for f.feed.leases.allBacklogged(queriedReplicas(f.state().Bucket(id).Segment())) && retry.Sleep(f.ctx, pollInterval) {
+		for f.feed.leases.allBacklogged(f.state().Bucket(id).QueriedReplicas()) && retry.Sleep(f.ctx, pollInterval) {
 			f.feed.leases.refresh(f.feed.backlogged())
 		}
 	}
 	return context.Cause(f.ctx)
-}
-
-func queriedReplicas(seg *pb.Segment) []string {
-	if len(seg.GetServing()) > 0 {
-		return seg.Serving
-	}
-	return seg.GetReplicas()
 }

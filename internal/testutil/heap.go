@@ -5,18 +5,18 @@ import (
 	"runtime/metrics"
 )
 
-// AllocatedBytes returns the bytes that the process has allocated so far, including garbage. Small
-// objects are counted with a delay.
-func AllocatedBytes() int64 { return readMetric("/gc/heap/allocs:bytes") }
+// AllocatedBytes returns the bytes that the process has allocated so far, including garbage. It briefly stops the
+// world. runtime/metrics does not, but counts small objects late, so that a test would be charged for its setup.
+func AllocatedBytes() int64 {
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.TotalAlloc)
+}
 
 // LiveBytes collects garbage and returns the size of the remaining heap.
 func LiveBytes() int64 {
 	runtime.GC()
-	return readMetric("/gc/heap/live:bytes")
-}
-
-func readMetric(name string) int64 {
-	sample := []metrics.Sample{{Name: name}}
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	metrics.Read(sample)
 	return int64(sample[0].Value.Uint64())
 }

@@ -72,7 +72,6 @@ func TestComparisonDoesNotDecodeEarlierKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer x.Close()
-	runtime.GC() // so that the small objects of the setup are counted now
 	b, before := batch{prevValues: make([]int64, 1)}, testutil.AllocatedBytes()
 	for row := range uint64(batches) {
 		runtime.GC()

@@ -234,11 +234,15 @@ func (c *Consumer) run(ctx context.Context) {
 	c.reader.Run(ctx, segmentSink{c}, c.progress)
 }
 
-// outdated reports whether the table's schema has changed since a stream segment was opened. Such a
-// segment takes no more records, because its decoder would discard the values of new columns. The
-// controller ends the segments of the write partition itself.
+// outdated reports whether a change of the table's schema keeps the segment from taking more records, which its
+// decoder would read with the wrong columns. In a write partition, the controller normally ends the segment itself,
+// and the consumer must read up to that end. ADD SYSTEM VERSIONING removes the segment instead.
 func (c *Consumer) outdated() bool {
-	return !schema.IsWritePartition(c.seg.Partition) && c.rt.Def().Schema.Version > c.seg.SchemaVersion
+	if !schema.IsWritePartition(c.seg.Partition) {
+		return c.rt.Def().Schema.Version > c.seg.SchemaVersion
+	}
+	t := c.env.View.State().Tables[c.seg.TableId]
+	return t != nil && t.Def != nil && t.Def.Schema.Version > c.seg.SchemaVersion && t.Segment(c.seg.Name) == nil
 }
 
 // waitIfOutdated pauses the consumer briefly if its segment is outdated, and reports whether it did.
@@ -263,16 +267,6 @@ func (c *Consumer) endReachedInState() *pb.Segment {
 		return nil
 	}
 	return seg
-}
-
-// droppedBySchemaChange reports whether the consumer's segment belongs to a write partition, and a change of the table's
-// columns has removed it from the cluster state, as ADD SYSTEM VERSIONING does. The next blocks do not fit its columns.
-func (c *Consumer) droppedBySchemaChange() bool {
-	if !schema.IsWritePartition(c.seg.Partition) {
-		return false
-	}
-	t := c.env.View.State().Tables[c.seg.TableId]
-	return t != nil && t.Def != nil && t.Def.Schema.Version > c.seg.SchemaVersion && t.Segment(c.seg.Name) == nil
 }
 
 // streamConfig returns the current stream config. Thresholds can change while a segment is

@@ -108,10 +108,6 @@ func (c segmentSink) Append(ctx context.Context, b *ingest.RawBatch) (records in
 	} else if seg := c.endReachedInState(); seg != nil {
 		c.NotifyEnded(seg)
 		return 0, nil
-	} else if c.droppedBySchemaChange() {
-		c.reader.Unread(b)
-		c.reader.Sleep(ctx, 100*time.Millisecond) // until the reconcile loop stops the consumer
-		return 0, nil
 	} else if c.outdated() {
 		// Keep the batch. This segment still needs it if another replica picks an end offset after
 		// these records.

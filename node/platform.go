@@ -52,10 +52,11 @@ func (c Config) openDeepStore(ctx context.Context, uri string, opt objstore.Opti
 
 // checkDeepStoreSpace implements objstore.Options.CheckSpace.
 func checkDeepStoreSpace(dir, key string, bytes int64) error {
-	holdsRows := slices.ContainsFunc(rowPrefixes, func(p string) bool { return strings.HasPrefix(key, p) })
-	// A wipe replaces objects, which takes no more space once it is done.
-	if _, err := os.Stat(filepath.Join(dir, key)); holdsRows && err != nil {
-		return resource.DiskRows.CheckDir(dir, bytes)
+	if slices.ContainsFunc(rowPrefixes, func(p string) bool { return strings.HasPrefix(key, p) }) {
+		// A wipe replaces objects, which takes no more space once it is done.
+		if _, err := os.Stat(filepath.Join(dir, key)); err != nil {
+			return resource.DiskRows.CheckDir(dir, bytes)
+		}
 	}
 	return resource.DiskArchive.CheckDir(dir, bytes)
 }

@@ -83,7 +83,7 @@ func (a *Arena) Allocate(size int) (Block, error) {
 }
 
 func (a *Arena) allocateInFile(size int) ([]byte, error) {
-	// A failure here can ruin an index, so this level is lower than that of CheckRoom.
+	// A failure here can ruin an index, so allocations may use space that CheckRoom already reports as full.
 	if err := DiskArchive.CheckDir(a.Dir, int64(size)); err != nil {
 		return nil, err
 	}

@@ -4,8 +4,9 @@ import "errors"
 
 // These limits apply to a gRPC connection until its first authenticated call. A node sends the secret with every call.
 const (
-	// maxUnauthenticatedBytes is needed because the kernel grows the buffers of a socket that keeps receiving to megabytes,
-	// and a container's memory limit includes them. A fixed buffer would slow down the traffic between nodes.
+	// maxUnauthenticatedBytes is how much the connection may receive. The kernel grows the buffer of a busy socket to
+	// megabytes, which count toward a container's memory limit. Fixing the buffer's size instead would slow down
+	// authenticated traffic too.
 	maxUnauthenticatedBytes = 128 << 10
 	// maxUnauthenticatedCalls is needed because a few bytes of compressed headers can stand for a large call, and gRPC
 	// keeps a rejected call until its connection closes. It rejects malformed calls before any hook sees them.

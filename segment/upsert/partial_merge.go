@@ -52,9 +52,9 @@ type OverflowAction uint8
 const (
 	// FailBatch makes Merge return the error. It is for rows that are not committed yet.
 	FailBatch OverflowAction = iota
-	// GrowArray ignores the limits on size. It is for acknowledged writes, which were checked before their commit.
-	// They cannot overflow a sum (see pb.DriftLimit).
-	GrowArray
+	// IgnoreLimits lets arrays and rows grow past their limits. It is for acknowledged writes, which were checked
+	// before their commit. They cannot overflow a sum (see pb.DriftLimit).
+	IgnoreLimits
 	// RejectRow replaces the row with a copy of its previous version. It is for stream records. Dropping
 	// the row is not possible, because a commit may have numbered it already.
 	RejectRow
@@ -248,7 +248,7 @@ func (m *Merger) column(field int, fresh, was *column.Vector) *column.Vector {
 		r, allowance := &m.before[k], m.allowance
 		err := m.appendMerged(out, field, fresh.Value(k), was)
 		// A late row only repeats the previous version.
-		if r.inherited += allowance - m.allowance; err == nil && !r.late && m.OnOverflow != GrowArray {
+		if r.inherited += allowance - m.allowance; err == nil && !r.late && m.OnOverflow != IgnoreLimits {
 			err = segment.CheckInherited(r.inherited)
 		}
 		r.overflow = cmp.Or(r.overflow, err)
@@ -281,7 +281,7 @@ func (m *Merger) appendMerged(out *column.Vector, field int, fresh column.Value,
 		defer out.ReserveScratch(elementBytes * (old.List.N + fresh.List.N))()
 	}
 	merged, err := r.merged(&m.fields[field], how, old, fresh)
-	if err == nil && m.OnOverflow != GrowArray {
+	if err == nil && m.OnOverflow != IgnoreLimits {
 		err = segment.CheckMerged(&m.fields[field], how, old, merged)
 	}
 	if err != nil {

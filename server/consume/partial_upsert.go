@@ -78,7 +78,7 @@ func (a *appender) mergeRows(ctx context.Context, b *ingest.RawBatch, canSplit b
 	defer sqlerr.RecoverAbort(&err)
 	a.expandRuns(a.merger.Memory)
 	if a.merger.OnOverflow = upsert.RejectRow; b.Acknowledged {
-		a.merger.OnOverflow = upsert.GrowArray
+		a.merger.OnOverflow = upsert.IgnoreLimits
 	}
 	a.merger.Indivisible = !canSplit
 	a.out.Rows, err = a.merger.Merge(x, a.out.Rows)

@@ -11,16 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-// retiredCheckInterval is how often a running fragment looks for retired segments. Most fragments end sooner.
-const retiredCheckInterval = time.Second
+// replacedCheckInterval is how often a running fragment looks for replaced segments. Most fragments end sooner.
+const replacedCheckInterval = time.Second
 
-// retiredSegments charges fragments for the memory of retired segments. An in-memory segment is retired once the
-// server has replaced it with a file or dropped it. segstore.Memory then no longer counts it, but an open cursor can
-// keep it alive for any time.
+// replacedSegments charges fragments for the in-memory segments that the server has replaced with a file or dropped.
+// segstore.Memory no longer counts such a segment, but an open cursor can keep it alive for any time.
 //
 // Each segment is charged to one of its fragments at a time, outside that fragment's memory_limit. The charge never
 // fails, but the pool considers it when it chooses a statement to cancel.
-type retiredSegments struct {
+type replacedSegments struct {
 	set  *segstore.Set
 	pool *resource.Pool
 
@@ -28,14 +27,14 @@ type retiredSegments struct {
 	charged map[*segment.Identity]bool
 }
 
-// segmentWatch is the state of retiredSegments.watch for one fragment.
+// segmentWatch is the state of replacedSegments.watch for one fragment.
 type segmentWatch struct {
 	timer    *time.Timer // nil after the fragment has ended
 	accounts map[*segment.Identity]*resource.Account
 }
 
-// watch charges a fragment for those of segs that retire, until stop is called. end cancels the fragment.
-func (r *retiredSegments) watch(ctx context.Context, user string, end func(error), segs []segment.Segment) (stop func()) {
+// watch charges a fragment for those of segs that get replaced, until stop is called. end cancels the fragment.
+func (r *replacedSegments) watch(ctx context.Context, user string, end func(error), segs []segment.Segment) (stop func()) {
 	var views []*mutable.View
 	for _, seg := range segs {
 		if view, ok := seg.(*mutable.View); ok {
@@ -48,26 +47,26 @@ func (r *retiredSegments) watch(ctx context.Context, user string, end func(error
 	w := &segmentWatch{}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	w.timer = time.AfterFunc(retiredCheckInterval, func() {
+	w.timer = time.AfterFunc(replacedCheckInterval, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		if w.timer == nil {
 			return
 		}
 		for _, view := range views {
-			if id := view.Growth(); !r.charged[id] && r.isRetired(view) {
+			if id := view.Growth(); !r.charged[id] && r.isReplaced(view) {
 				if w.accounts == nil {
 					w.accounts = map[*segment.Identity]*resource.Account{}
 				}
 				r.charged[id], w.accounts[id] = true, r.pool.Track(ctx, user, view.SegmentBytes(), end)
 			}
 		}
-		w.timer.Reset(retiredCheckInterval)
+		w.timer.Reset(replacedCheckInterval)
 	})
 	return func() { r.stop(w) }
 }
 
-func (r *retiredSegments) stop(w *segmentWatch) {
+func (r *replacedSegments) stop(w *segmentWatch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	w.timer.Stop()
@@ -78,7 +77,7 @@ func (r *retiredSegments) stop(w *segmentWatch) {
 	}
 }
 
-func (r *retiredSegments) isRetired(view *mutable.View) bool {
+func (r *replacedSegments) isReplaced(view *mutable.View) bool {
 	h := r.set.Get(view.Metadata().Name)
 	if h == nil {
 		return true

@@ -11,18 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/server/segstore"
 )
 
-func TestRetiredSegmentIsChargedOnceWhileItIsRead(t *testing.T) {
+func TestReplacedSegmentIsChargedOnceWhileItIsRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		env, set := instancetest.NewEnv(t, "a", instancetest.Table("")), segstore.NewSet()
 		pool := resource.NewPool(1 << 30)
-		retired := New(env, set, nil, nil, nil, nil, Config{Memory: pool}).retired
+		replaced := New(env, set, nil, nil, nil, nil, Config{Memory: pool}).replaced
 		live := instancetest.Consuming(t, env, set, "s", 0)
 		read := func() (stop func()) {
-			return retired.watch(t.Context(), "reader", func(error) {}, []segment.Segment{live.Snapshot()})
+			return replaced.watch(t.Context(), "reader", func(error) {}, []segment.Segment{live.Snapshot()})
 		}
 		expect := func(when string, want int64) {
 			t.Helper()
-			if time.Sleep(2*retiredCheckInterval + time.Millisecond); pool.Used() != want {
+			if time.Sleep(2*replacedCheckInterval + time.Millisecond); pool.Used() != want {
 				t.Errorf("%s: %d bytes are charged, want %d", when, pool.Used(), want)
 			}
 		}

@@ -61,7 +61,7 @@ type Service struct {
 	sealed      *lifecycle.Service
 	uncommitted *visibility.Uncommitted
 	queries     *queryList
-	retired     *retiredSegments
+	replaced    *replacedSegments
 }
 
 // New returns a service that runs fragments over the segments in set.
@@ -69,7 +69,7 @@ func New(env *instance.Env, set *segstore.Set, pool *peer.Pool, writes *writelog
 	return &Service{
 		cfg: cfg, env: env, segments: set, peers: pool, writes: writes, consumers: consumers, sealed: sealed,
 		uncommitted: visibility.NewUncommitted(env, writes), queries: newQueryList(),
-		retired: &retiredSegments{set: set, pool: cfg.Memory, charged: map[*segment.Identity]bool{}},
+		replaced: &replacedSegments{set: set, pool: cfg.Memory, charged: map[*segment.Identity]bool{}},
 	}
 }
 
@@ -125,7 +125,7 @@ func (s *Service) runFragment(ctx context.Context, end context.CancelCauseFunc, 
 	}
 	memory := s.cfg.Memory.OpenFor(ctx, f.User, f.MemoryLimit, end)
 	defer memory.Close()
-	defer s.retired.watch(ctx, f.User, end, segs)()
+	defer s.replaced.watch(ctx, f.User, end, segs)()
 	reportStart(f, positions, watermarks)
 	if len(f.UncommittedBlocks) > 0 {
 		own, done, err := s.uncommitted.Segments(ctx, end, f)

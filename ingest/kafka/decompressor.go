@@ -26,6 +26,8 @@ const (
 	// has one copy, and the reader's batch has another.
 	recordBytes = int64(unsafe.Sizeof(kgo.Record{}) + unsafe.Sizeof(ingest.Record{}) + 2*unsafe.Sizeof(&kgo.Record{}))
 	headerBytes = 2 * int64(unsafe.Sizeof(kgo.RecordHeader{}))
+	// minRecordBytes is the encoded size of an empty record.
+	minRecordBytes = 7
 	// maxParseExpansion is the largest ratio of parsed to encoded size: an empty header takes two bytes.
 	maxParseExpansion = 1 + headerBytes/2
 )
@@ -65,14 +67,28 @@ func newLimitedDecompressor(limit int64) limitedDecompressor {
 	})}
 }
 
-// decompress returns the records of a batch, and the memory that they will take once they are parsed.
+// decompress returns the records of a batch, and the memory that they will take once they are parsed. src must come
+// from the client; see claimedRecords.
 func (d limitedDecompressor) decompress(src []byte, codec kgo.CompressionCodecType) (out []byte, parsedBytes int64, err error) {
 	batches, err := d.batches()
 	if err == nil {
 		out, err = batches.Decompress(src, codec)
 	}
 	records, headers := countRecords(out)
+	// The client allocates for the records that a batch claims before it finds out whether they exist.
+	records = max(records, min(claimedRecords(src), int64(len(out))/minRecordBytes))
 	return out, int64(len(out)) + records*recordBytes + headers*headerBytes, err
+}
+
+// claimedRecords returns the record count in the header of the batch whose compressed records are src. The client
+// offers no access to that header. But src is a part of its response buffer, and in KIP-98 the count comes right
+// before the records. A message set of an old broker has the length of src there, which serves as an estimate.
+func claimedRecords(src []byte) int64 {
+	if len(src) == 0 {
+		return 0
+	}
+	count := (*[4]byte)(unsafe.Add(unsafe.Pointer(&src[0]), -4))
+	return int64(binary.BigEndian.Uint32(count[:]))
 }
 
 // countRecords counts the records of a decompressed batch and their headers, in the format of KIP-98. It stops at

@@ -6,11 +6,13 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -313,18 +315,29 @@ func TestOversizedBatchIsRejected(t *testing.T) {
 		body = append(body, bytes.Repeat([]byte{0, 1}, headers)...)
 		return append(binary.AppendVarint(nil, int64(len(body))), body...)
 	}
-	f := func(what string, batch []byte, want error) {
+	f := func(what string, claimed int32, records []byte, want error) {
 		t.Helper()
 		m := newWaitingMemory(newFetchBudget(0), newLimitedDecompressor(limit))
 		defer m.close()
-		if _, err := m.Decompress(compressor.Compress(new(bytes.Buffer), batch)); !errors.Is(err, want) {
-			t.Errorf("%s: %v", what, err)
+		compressed, codec := compressor.Compress(new(bytes.Buffer), records)
+		batch := &kmsg.RecordBatch{
+			Length: 49 + int32(len(compressed)), Magic: 2, Attributes: int16(codec), ProducerID: -1, NumRecords: claimed, Records: compressed,
+		}
+		got, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{DisableCRCValidation: true},
+			&kmsg.FetchResponseTopicPartition{RecordBatches: batch.AppendTo(nil)}, m, nil)
+		if !errors.Is(got.Err, want) {
+			t.Errorf("%s: %v", what, got.Err)
 		}
 	}
-	f("an ordinary batch", bytes.Repeat(record(3), 1000), nil)
-	f("too many bytes", make([]byte, limit+1), kgo.ErrMaxDecompress)
-	f("too many records", bytes.Repeat(record(0), limit/100), kgo.ErrMaxDecompress)
-	f("too many headers", record(limit/50), kgo.ErrMaxDecompress)
+	f("an ordinary batch", 1000, bytes.Repeat(record(3), 1000), nil)
+	f("too many bytes", 1, make([]byte, limit+1), kgo.ErrMaxDecompress)
+	f("too many records", limit/100, bytes.Repeat(record(0), limit/100), kgo.ErrMaxDecompress)
+	f("too many headers", 1, record(limit/50), kgo.ErrMaxDecompress)
+	f("many records that cannot be parsed", limit, make([]byte, limit/10), kgo.ErrMaxDecompress)
+	body := slices.Concat(binary.AppendVarint([]byte{0, 0, 0, 1}, limit/10), make([]byte, limit/10), []byte{0}) // no headers
+	large := append(binary.AppendVarint(nil, int64(len(body))), body...)
+	f("one record that is claimed to be many", limit, large, kgo.ErrMaxDecompress)
+	f("one large record", 1, large, nil)
 }
 
 // The client takes errFetchFull for a failure, and by default would back off for up to five seconds after each response.

@@ -181,6 +181,19 @@ func TestFullCompositionAfterSkippedRecords(t *testing.T) {
 	})
 }
 
+func TestStreamRejectsValidTimeThatStartsAtInfinity(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.createVersioned("a (id int, vf date, KEY (id), VALID_TIME FORWARD (vf))", "fed", "stream.commit_marker = day")
+		time.Sleep(3 * time.Second) // the table registers its partitions
+		f.send(0, `{"id":1,"vf":"infinity"}`)
+		f.send(0, `{"id":2,"vf":"-infinity"}`)
+		f.send(0, `{"day":"1"}`)
+		awaitResult(t, f.conn, "SELECT id FROM HISTORY(a)", "2\n")
+		awaitResult(t, f.conn, "SELECT reason FROM system.ingestion_errors", "valid time (vf) cannot start at infinity\n")
+	})
+}
+
 // Tables with different connection settings commit together, but nobody waits for a table that is far behind.
 func TestCommitGroupMembers(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {

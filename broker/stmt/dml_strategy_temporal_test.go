@@ -23,6 +23,20 @@ func TestPeriodsMustNotOverlap(t *testing.T) {
 	`)
 }
 
+// Such a row would be valid at no time, and queries would disagree on whether it exists.
+func TestForwardRowCannotStartAtInfinity(t *testing.T) {
+	testengine.RunScript(t, `
+		create table t (k int, f date, key (k), valid_time forward (f)) with system versioning
+		put into t values (1, '-infinity'), (2, 'infinity') => TM002
+		insert into t values (1, 'infinity') => TM002
+		insert into t values (1, '-infinity') => INSERT 0 1
+		update t set f = 'infinity' => TM002
+		delete from t for portion of valid_time from '2020-01-01' to 'infinity' => DELETE 1
+		create table u (k int, f timestamptz, key (k), valid_time forward (f)) with system versioning
+		put into u values (1, 'infinity') => TM002
+	`)
+}
+
 func TestForPortionOf(t *testing.T) {
 	testengine.RunScript(t, `
 		create table t (k int, v int, f date, u date, key (k), period for valid_time (f, u)) with system versioning

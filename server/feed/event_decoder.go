@@ -136,6 +136,14 @@ func (r *eventRules) validate(rows []column.Encoded, n int) map[int]string {
 				reject(i, fmt.Sprintf("the end of valid time (%s) is not after its start (%s)", name(r.to), name(r.from)))
 			}
 		}
+	} else if r.from >= 0 {
+		from := rows[r.from].Values
+		isDate := from.Kind() == schema.KindInt32
+		for i := range n {
+			if isDate && from.Int32s[i] == math.MaxInt32 || !isDate && from.Int64s[i] == math.MaxInt64 {
+				reject(i, fmt.Sprintf("valid time (%s) cannot start at infinity", name(r.from)))
+			}
+		}
 	}
 	return reasons
 }

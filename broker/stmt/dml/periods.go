@@ -50,14 +50,17 @@ func NormalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 			return constraint.NotNullError(t, &t.Schema.Fields[i])
 		}
 	}
-	if x.ValidTo == "" {
+	if x.ValidFrom == "" {
 		return nil
 	}
-	from, at := rows.Cols[t.Schema.Index(x.ValidFrom)], t.Schema.Index(x.ValidTo)
-	if rows.Cols[at].HasNulls() {
-		rows.Cols[at] = nullToInfinity(rows.Cols[at])
+	from := rows.Cols[t.Schema.Index(x.ValidFrom)]
+	to := column.NewConst(infinityOf(from), from.N) // a row of a FORWARD table ends there at the latest
+	if at := t.Schema.Index(x.ValidTo); at >= 0 {
+		if rows.Cols[at].HasNulls() {
+			rows.Cols[at] = nullToInfinity(rows.Cols[at])
+		}
+		to = rows.Cols[at]
 	}
-	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
 		return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: end %s is not after start %s", catalog.BaseName(t.Name),
 			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).
@@ -107,16 +110,20 @@ func firstNotLess[T int32 | int64](a, b []T) int {
 	return -1
 }
 
-func nullToInfinity(v *column.Vector) *column.Vector {
-	forever := int64(math.MaxInt64)
+// infinityOf returns infinity in the type of v, which holds dates or timestamps.
+func infinityOf(v *column.Vector) column.Value {
 	if v.Kind() == schema.KindInt32 {
-		forever = math.MaxInt32
+		return column.IntValue(v.Type, math.MaxInt32)
 	}
+	return column.IntValue(v.Type, math.MaxInt64)
+}
+
+func nullToInfinity(v *column.Vector) *column.Vector {
 	out := column.New(v.Type, v.N)
 	for i := range v.N {
 		x := v.Value(i)
 		if x.Null {
-			x = column.IntValue(v.Type, forever)
+			x = infinityOf(v)
 		}
 		out.Append(x)
 	}

@@ -3,6 +3,8 @@ package decode
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -34,9 +36,9 @@ func (s *sourceInfo) describeTransaction(c *ingest.Change) {
 		ordinal, _ := parseInt(s.ordinal) // an event with an invalid number is not counted
 		c.Transaction, c.Ordinal, c.Table = TransactionID(string(s.metadataID)), uint32(ordinal), s.qualifiedTable()
 	case s.transaction != nil:
-		c.Transaction = string(s.transaction)
+		c.Transaction = shortID(string(s.transaction))
 	default:
-		c.Transaction = string(s.gtid)
+		c.Transaction = shortID(string(s.gtid))
 	}
 }
 
@@ -51,8 +53,21 @@ func TransactionID(id string) string {
 	const digits = "0123456789"
 	if strings.Trim(id, digits) == ":" {
 		id, _, _ = strings.Cut(id, ":")
+		id = strings.Clone(id) // the rest can have any length
 	}
-	return id
+	return shortID(id)
+}
+
+// maxSourceFieldBytes limits a transaction ID and each part of a position, because a feeder remembers those of many
+// events. Connectors write far shorter ones.
+const maxSourceFieldBytes = 128
+
+// shortID returns id, or its hash if id is too long.
+func shortID(id string) string {
+	if len(id) <= maxSourceFieldBytes {
+		return id
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
 }
 
 // set records a field of the source block or the transaction block if it is of interest.
@@ -123,7 +138,8 @@ func (s *sourceInfo) walPosition(isSnapshot bool) (w ingest.WALPosition) {
 }
 
 // position returns the value of ingest.Change.Position. Each part is a decimal number or has a fixed width,
-// so a prefix with its length makes the parts compare bytewise.
+// so a prefix with its length makes the parts compare bytewise. An event with an overlong part has no position, and
+// is ordered by its timestamp.
 func (s *sourceInfo) position() string {
 	place := s.place
 	if s.isMongoDB() {
@@ -134,6 +150,9 @@ func (s *sourceInfo) position() string {
 	}
 	out := make([]byte, 0, 64)
 	for _, part := range place {
+		if len(part) > maxSourceFieldBytes {
+			return ""
+		}
 		out = append(append(out, byte(len(part))), part...)
 	}
 	return string(out)

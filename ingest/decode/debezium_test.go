@@ -244,6 +244,23 @@ func TestDebeziumPositions(t *testing.T) {
 	ascend(`"ts_ms":1000,"ord":9`, `"ts_ms":1000,"ord":10`, `"ts_ms":2000,"ord":1`)
 }
 
+// A feeder remembers the positions and transactions of many events.
+func TestDebeziumLongSourceFields(t *testing.T) {
+	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "id", Type: schema.Int32})
+	long, ids := strings.Repeat("1", 1000), map[string]bool{}
+	for _, fields := range []string{
+		`"source":{"file":"` + long + `","pos":1,"txId":"` + long + `a"}`,
+		`"source":{"lsn":"` + long + `","gtid":"` + long + `b"}`,
+		`"source":{},"transaction":{"id":"` + long + `:5","data_collection_order":1}`,
+	} {
+		c := decodeAll(d, `{"op":"c","after":{"id":1},`+fields+`}`).Changes[0]
+		if c.Position != "" || c.Transaction == "" || len(c.Transaction) > maxSourceFieldBytes || ids[c.Transaction] {
+			t.Errorf("got the position %.20q and the transaction %.80q", c.Position, c.Transaction)
+		}
+		ids[c.Transaction] = true
+	}
+}
+
 func TestDebeziumTransactions(t *testing.T) {
 	w := &ingest.WriterSchema{ID: 1, Format: formatAvro, Text: `{"type":"record","name":"Envelope","fields":[
 		{"name":"before","type":["null",{"type":"record","name":"Value","fields":[{"name":"id","type":"int"},{"name":"added","type":"int"}]}]},

@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"crypto/sha256"
 	"slices"
 	"time"
 
@@ -140,6 +141,16 @@ func (e eventOrder) wasOvertakenBy(applied eventOrder) bool {
 
 // maxTrackedKeys bounds the memory of the maps of a sequencer.
 const maxTrackedKeys = 1 << 16
+
+// trackedKey returns what a sequencer remembers of an encoded key: the key itself, or its hash if the key is long.
+func trackedKey(key string) string {
+	const maxBytes = 64
+	if len(key) <= maxBytes {
+		return key
+	}
+	sum := sha256.Sum256([]byte(key))
+	return string(sum[:])
+}
 
 func (p *feedPart) appendRow(rows *column.Batch, row int) {
 	if p.rows == nil {

@@ -26,6 +26,9 @@ const (
 	maxKeyChangeAge = time.Hour
 )
 
+// maxSources limits the connectors that have marks. Any producer can claim to be a new connector.
+const maxSources = 1024
+
 // maxCommitTimeInversion is how far a transaction's commit time can exceed that of a transaction that follows
 // it in the log. PostgreSQL reads the clock before it writes the commit record. A mark covers the commit times
 // of the events that were applied, but not of those whose first copy was lost. A failover takes longer.
@@ -82,9 +85,21 @@ func (s *sequencer) marksOf(e *changeEvent) sourceMarks {
 	}
 	i := slices.IndexFunc(s.changeMarks().Sources, func(m *pb.SourceMarks) bool { return m.Source == e.WAL.Source })
 	if i < 0 {
+		if len(s.marks.Sources) >= maxSources {
+			s.forgetQuietestSource()
+		}
 		i, s.marks.Sources = len(s.marks.Sources), append(s.marks.Sources, &pb.SourceMarks{Source: e.WAL.Source})
 	}
 	return sourceMarks{s.marks.Sources[i]}
+}
+
+// forgetQuietestSource drops the marks of the connector that has been silent for the longest time.
+func (s *sequencer) forgetQuietestSource() {
+	quietest := slices.MinFunc(s.marks.Sources, func(a, b *pb.SourceMarks) int {
+		return cmp.Compare(a.GetLatest().GetSentMicros(), b.GetLatest().GetSentMicros())
+	})
+	sourceMarks{quietest}.reset(nil)
+	s.marks.Sources = slices.DeleteFunc(s.marks.Sources, func(m *pb.SourceMarks) bool { return m == quietest })
 }
 
 // supersedes reports whether a TRUNCATE or a key change that is not earlier than e has replaced its row.

@@ -54,7 +54,7 @@ type sequencer struct {
 	held []*changeEvent
 	// The order of the latest event and of the latest TRUNCATE.
 	newest, lastTruncate eventOrder
-	recent               map[string]eventOrder // the latest event of recent keys
+	recent               map[string]eventOrder // the latest event of recent keys, by trackedKey
 	marks                *pb.ChangeMarks       // see changeMarks
 	insertLane           *lane                 // if not nil, its next event is the second half of the latest one
 	reportedForgotten    bool                  // the latest event was skipped because of sourceMarks.hasForgotten
@@ -355,7 +355,7 @@ func (s *sequencer) admit(e *changeEvent) {
 			s.recent = map[string]eventOrder{}
 		}
 		if e.Position != "" {
-			s.recent[e.key] = e.order
+			s.recent[trackedKey(e.key)] = e.order
 		}
 	}
 }
@@ -363,7 +363,7 @@ func (s *sequencer) admit(e *changeEvent) {
 // isStale reports whether e comes too late to have an effect, because a later TRUNCATE or a later event of
 // its key has been applied.
 func (s *sequencer) isStale(e *changeEvent) bool {
-	return e.order.wasOvertakenBy(s.lastTruncate) || e.n == 1 && e.order.wasOvertakenBy(s.recent[e.key])
+	return e.order.wasOvertakenBy(s.lastTruncate) || e.n == 1 && e.order.wasOvertakenBy(s.recent[trackedKey(e.key)])
 }
 
 // releaseHeld adds the held events to the part. insert, if not nil, is the second half of their key change,

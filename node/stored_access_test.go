@@ -25,6 +25,20 @@ func TestDefinitionOmitsRefreshError(t *testing.T) {
 	f.expectHTTP("eve", "GET /v1/tables/total/definition", "", "secret", false)
 }
 
+func TestScheduledRefreshHasLimitsOfOwner(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	check := func(view, limit, query, want string) {
+		t.Helper()
+		run(t, f.admin, "ALTER ROLE eve RESET ALL", "ALTER ROLE eve SET "+limit, "CREATE TABLE "+view+"_source (n int)", "GRANT SELECT ON "+view+"_source TO eve",
+			"INSERT INTO "+view+"_source VALUES (1000000)",
+			"CREATE MATERIALIZED VIEW "+view+" WITH (refresh = manual) AS SELECT "+query+" AS x FROM "+view+"_source WITH NO DATA",
+			"ALTER MATERIALIZED VIEW "+view+" OWNER TO eve", "ALTER MATERIALIZED VIEW "+view+" SET (refresh = '1 hour')")
+		awaitAnswer(t, f.admin, "SELECT error LIKE '%"+want+"%' FROM system.materialized_views WHERE view_name = '"+view+"'", "t")
+	}
+	check("large", "memory_limit = '8MB'", "length(repeat('x', 30 * n))", "memory_limit")
+	check("slow", "statement_timeout = '50ms'", "pg_sleep(n / 100000) IS NULL", "statement timeout")
+}
+
 func TestMonitorSeesNoRowOfAbortedLoad(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "a.csv"), []byte("pin\nsecret\n"), 0o600); err != nil {

@@ -12,8 +12,10 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/syntax"
 	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/broker/stmt/constraint"
+	"github.com/alluviumdb/alluvium/broker/stmt/define"
 	"github.com/alluviumdb/alluvium/broker/txn"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
@@ -192,7 +194,8 @@ func PIDOf(queryID string) int32 {
 func (s *Session) beginStatement(ctx context.Context, ex *stmt.Execution, text string) {
 	cctx, cancel := context.WithCancelCause(ctx)
 	p := s.settings.Parsed()
-	limit, timeout := s.eng.cfg.MaxStatementTime, p.Timeout
+	ex.OwnerLimits = define.ScheduledLimits(ctx, s.env, ex.Prepared)
+	limit, timeout := s.eng.cfg.MaxStatementTime, settings.Stricter(p.Timeout, ex.OwnerLimits.Timeout)
 	if timeout > 0 && !ex.Paused {
 		limit = min(limit, timeout)
 	}

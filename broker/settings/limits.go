@@ -30,12 +30,21 @@ func StrictestLimits(roles []map[string]string) map[string]string {
 	return out
 }
 
-// StoredTimeout returns the statement_timeout of a user, given the stored settings of the user and of the
-// user's roles. It returns 0 if there is none.
-func StoredTimeout(own map[string]string, roles []map[string]string) time.Duration {
-	const name = "statement_timeout"
-	return time.Duration(settingByName[name].amount(cmp.Or(own[name], StrictestLimits(roles)[name]))) * time.Microsecond
+// Limits holds the limits of one statement. 0 means unlimited.
+type Limits struct {
+	Timeout time.Duration // statement_timeout
+	Memory  int64         // memory_limit, in bytes
 }
+
+// StoredLimits returns the limits of a user, given the stored settings of the user and of the user's roles.
+func StoredLimits(own map[string]string, roles []map[string]string) Limits {
+	inherited := StrictestLimits(roles)
+	amount := func(name string) int64 { return settingByName[name].amount(cmp.Or(own[name], inherited[name])) }
+	return Limits{Timeout: time.Duration(amount("statement_timeout")) * time.Microsecond, Memory: amount("memory_limit")}
+}
+
+// Stricter returns the lower of two limits, of which 0 means unlimited.
+func Stricter[T ~int64](a, b T) T { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // LockLimits keeps the limits that have been set so far from being raised.
 func (vals *Values) LockLimits() {

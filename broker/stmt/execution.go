@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pinotconf"
 	"github.com/alluviumdb/alluvium/broker/authz"
 	"github.com/alluviumdb/alluvium/broker/leaf"
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -41,6 +42,8 @@ type Execution struct {
 	FnCtx   *fn.Context
 	Memory  *resource.Account
 	Charge  *resource.QuotaCharge
+	// OwnerLimits apply in addition to the session's limits if the statement runs on a schedule that a user has set.
+	OwnerLimits settings.Limits
 	// FetchTimer cancels a paused statement if one fetch exceeds FetchTimeout. It is nil without a timeout.
 	FetchTimer   *time.Timer
 	FetchTimeout time.Duration
@@ -157,7 +160,7 @@ func (ex *Execution) saveSnapshot() {
 // random amount.
 func (ex *Execution) MemoryLimit(limit int64) int64 {
 	const margin = 4 << 20
-	if limit == 0 || !ex.HasHiddenData && !ex.Prepared.hidesData() {
+	if limit = settings.Stricter(limit, ex.OwnerLimits.Memory); limit == 0 || !ex.HasHiddenData && !ex.Prepared.hidesData() {
 		return limit
 	}
 	return max(limit, limit+margin+rand.Int64N(margin)) // max handles an overflow

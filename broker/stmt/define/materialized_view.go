@@ -359,12 +359,6 @@ func refill(ctx context.Context, env *stmt.Env, ex *stmt.Execution, store *schem
 	if err := checkReadsPresent(env, none); err != nil {
 		return err
 	}
-	if limit := scheduledTimeout(env, d.ID); limit > 0 {
-		running := ex.Running
-		defer time.AfterFunc(limit, func() {
-			running.Cancel(sqlerr.New(sqlerr.QueryCanceled, "canceling refresh due to the statement timeout of the view's owner"))
-		}).Stop()
-	}
 	return env.Txn.Atomically(ctx, func() error {
 		// The view must count as populated first, because the check of its unique indexes reads it.
 		if err := object.Apply(ctx, env, ex, sqlerr.SerializationFailure, cmds...); err != nil {
@@ -400,23 +394,27 @@ func checkNoRounding(store *schema.Table, columns []plan.OutCol) error {
 	return nil
 }
 
-// scheduledTimeout returns the statement_timeout of a view's owner if the session runs a scheduled refresh,
-// and otherwise 0. A schedule must not lift a limit that the owner cannot raise.
-func scheduledTimeout(env *stmt.Env, view uint32) time.Duration {
-	if env.Authz.User != auth.ClusterUser {
-		return 0
+// ScheduledLimits returns the limits of a view's owner if p is a scheduled refresh of that view, and otherwise no
+// limits. A schedule must not lift a limit that the owner cannot raise.
+func ScheduledLimits(ctx context.Context, env *stmt.Env, p *stmt.Prepared) (none settings.Limits) {
+	if env.Authz.User != auth.ClusterUser || p == nil || p.Parsed == nil || p.Parsed.Node.GetRefreshMatViewStmt() == nil {
+		return none
+	}
+	rel, err := object.RequireRelation(ctx, env, p.Parsed.Node.GetRefreshMatViewStmt().Relation)
+	if err != nil || rel.Object == nil {
+		return none // the statement reports the error
 	}
 	c := env.Catalog()
-	name := c.Access().Owner(view)
+	name := c.Access().Owner(rel.Object.Id)
 	owner := c.Access().OfRole(name)
 	if name == "" || owner.Can(access.Administer) {
-		return 0
+		return none
 	}
 	var roles []map[string]string
 	for _, role := range owner.UsableRoles() {
 		roles = append(roles, c.SettingsOf(role))
 	}
-	return settings.StoredTimeout(c.SettingsOf(name), roles)
+	return settings.StoredLimits(c.SettingsOf(name), roles)
 }
 
 // replaceRows replaces the rows of a view, which are in store, with those of source, or with none. The transaction must

@@ -181,6 +181,20 @@ func TestFullCompositionAfterSkippedRecords(t *testing.T) {
 	})
 }
 
+func TestOversizedMarkersAreRejected(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		f := startFeedCluster(t, 1)
+		f.createVersioned("a (id int PRIMARY KEY)", "fed", "stream.commit_marker = day")
+		time.Sleep(3 * time.Second) // the table registers its partitions
+		f.send(0, `{"id":1}`)
+		f.send(0, `{"day":"%s"}`, strings.Repeat("x", 2000))
+		f.send(0, `{"day":"padded","note":"%s"}`, strings.Repeat("x", 100_000))
+		f.send(0, `{"day":"ordinary","note":"%s"}`, strings.Repeat("x", 10_000))
+		awaitResult(t, f.conn, "SELECT message FROM system.commits WHERE rows > 0", "ordinary\n")
+		awaitResult(t, f.conn, "SELECT count(*) FROM system.ingestion_errors", "2\n")
+	})
+}
+
 func TestStreamRejectsValidTimeThatStartsAtInfinity(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		f := startFeedCluster(t, 1)

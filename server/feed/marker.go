@@ -53,14 +53,26 @@ func (d markerDetector) hasKey(fields map[string]json.RawMessage) bool {
 	return len(d.keyFields) > 0
 }
 
-// match returns the marker that a record holds, or nil.
+const (
+	// maxMarkerBytes limits the record of a marker, which is parsed before the decoder's limits apply.
+	maxMarkerBytes = 64 << 10
+	// maxMarkerValueBytes limits the JSON text of the marker field. Its value becomes the commit message, and every
+	// process keeps the messages of recent commits in memory.
+	maxMarkerValueBytes = 1 << 10
+)
+
+// match returns the marker that a record holds, or nil. A record that is too large for a marker goes to the decoder,
+// which rejects it unless it has a key.
 func (d markerDetector) match(r *ingest.Record) *marker {
-	if d.field == "" || !bytes.Contains(r.Value, d.quoted) {
+	if d.field == "" || len(r.Value) > maxMarkerBytes || !bytes.Contains(r.Value, d.quoted) {
 		return nil
 	}
 	var fields map[string]json.RawMessage
 	var value any
-	if json.Unmarshal(r.Value, &fields) != nil || json.Unmarshal(fields[d.field], &value) != nil || value == nil || d.hasKey(fields) {
+	if json.Unmarshal(r.Value, &fields) != nil || len(fields[d.field]) > maxMarkerValueBytes {
+		return nil
+	}
+	if json.Unmarshal(fields[d.field], &value) != nil || value == nil || d.hasKey(fields) {
 		return nil
 	}
 	m := &marker{id: string(fields[d.field]), sent: time.UnixMicro(r.Timestamp)}

@@ -126,7 +126,7 @@ func (s *spool) bytes() int64 {
 		return 0
 	}
 	const blockBytes = 64
-	n := s.memoryBytes + len(s.blocks)*blockBytes
+	n := s.memoryBytes + cap(s.blocks)*blockBytes
 	if s.batch != nil {
 		n += s.batchBytes
 	}

@@ -53,6 +53,9 @@ func (r *StoredResult) Bytes() int64 {
 	return n
 }
 
+// HeldBytes estimates the memory that the result keeps between pages.
+func (r *StoredResult) HeldBytes() int64 { return r.cursor.spool.bytes() }
+
 // Stats returns the execution statistics of the query.
 func (r *StoredResult) Stats() leaf.Stats {
 	if r.cursor.stats == nil {
@@ -67,7 +70,7 @@ func (r *StoredResult) Page(memory *resource.Account, skip, n int64, f func(*col
 	if err := r.cursor.watch.CheckFetch(r.ctx); err != nil {
 		return err
 	}
-	// The result is not charged to any session, so it must not keep a batch of wide rows between pages.
+	// HeldBytes is charged only once, so the result must not keep a batch of wide rows between pages.
 	defer func() { r.cursor.spool.batch = nil }()
 	held := resource.Reservation{Account: memory}
 	defer func() { memory.Release(held.Held()) }()

@@ -55,7 +55,7 @@ type storedResponse struct {
 	mu     sync.Mutex // serializes page reads with drop; never acquired before responseStore.mu
 	result *cursor.StoredResult
 	resp   response // the response without its rows
-	// memory is charged for the session that the result keeps reachable, with its settings and its SQL.
+	// memory is charged for the result, and for the session that it keeps reachable, with its settings and its SQL.
 	memory *resource.Account
 }
 
@@ -119,6 +119,7 @@ func (h *Handler) storeResult(
 		CursorResultWriteTimeMs: time.Since(start).Milliseconds(), BytesWritten: answer.Bytes(),
 	}
 	resp, err := sr.page(ctx, 0, rows, h.cfg.MaxRows, newRowBlocks(ctx, s.MemoryLimit()))
+	held := s.HeldBytes() + answer.HeldBytes() // other requests can use the result once it is stored
 	if err == nil {
 		err = h.store.add(sr)
 	}
@@ -126,7 +127,7 @@ func (h *Handler) storeResult(
 		answer.Close()
 		return nil, err
 	}
-	if err := h.chargeStored(sr, s.HeldBytes()); err != nil {
+	if err := h.chargeStored(sr, held); err != nil {
 		h.store.drop(sr.resp.RequestID)
 		return nil, err
 	}

@@ -162,13 +162,18 @@ func TestStoredResultLimitHidesIdentity(t *testing.T) {
 	}
 }
 
-// A stored result keeps its session reachable, and with it the session's settings.
+// A stored result keeps its first rows in memory. It also keeps its session reachable, and with it the session's settings.
 func TestStoredResultsAreCharged(t *testing.T) {
 	pool, c := resource.NewPool(16<<20), testengine.New(t)
 	h := newHandler(t, c, func(cfg *Config) { cfg.Engine, cfg.Memory = c.Engine(session.Config{Memory: pool}), pool })
 	const body = `{"sql": "SELECT set_config('a.b', repeat('x', 1000000), false) IS NULL", "queryOptions": "dialect=postgres"}`
 	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", body); len(p.Exceptions) > 0 || pool.Used() < 1_000_000 {
 		t.Errorf("%d bytes are charged (errors: %v)", pool.Used(), p.Exceptions)
+	}
+	before := pool.Used()
+	const rows = `{"sql": "SELECT md5(g::text) FROM generate_series(1, 4000) g", "queryOptions": "dialect=postgres"}`
+	if _, p := getPage(t, h, "POST", "/query/sql?getCursor=true", rows); len(p.Exceptions) > 0 || pool.Used()-before < 4000*32 {
+		t.Errorf("%d bytes are charged for the rows (errors: %v)", pool.Used()-before, p.Exceptions)
 	}
 	if h.Close(); pool.Used() != 0 {
 		t.Errorf("%d bytes are still charged", pool.Used())

@@ -48,12 +48,17 @@ func newStreamLayer(l net.Listener, advertise, secret string, cluster func() str
 		secret:    []byte(secret),
 		cluster:   cluster,
 		dial:      dialTCP,
-		preAuth:   auth.NewPreAuthLimiter(0),
+		preAuth:   auth.NewPreAuthLimiter(maxHandshakes),
 		accepted:  map[net.Conn]struct{}{},
 	}
 }
 
-const handshakeTimeout = 5 * time.Second
+const (
+	handshakeTimeout = 5 * time.Second
+	// maxHandshakes limits unauthenticated connections. hashicorp/raft gives each of them a buffer of 256 KiB, and a
+	// controller has only a few peers.
+	maxHandshakes = 64
+)
 
 var (
 	errHandshake = errors.New("the peer controller has a different cluster secret, or runs an incompatible build")

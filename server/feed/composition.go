@@ -114,7 +114,9 @@ func parseComposition(mb *microBatch) (c *composition, err error) {
 		if !temporal.InKey(name) {
 			return nil, fmt.Errorf("%q is not a key column", name)
 		}
-		c.scope = append(c.scope, slices.Index(temporal.Key, name))
+		if i := slices.Index(temporal.Key, name); !slices.Contains(c.scope, i) {
+			c.scope = append(c.scope, i)
+		}
 	}
 	if rules.from < 0 {
 		return c, nil

@@ -76,7 +76,7 @@ func (e *restartingEngine) query(sql string) *Result {
 func fallbackQuery(seed uint64) *Syntax {
 	r := rand.New(rand.NewPCG(seed, 83))
 	from := oneOf(r, "ta", "tb WHERE v > 1", "tc JOIN (SELECT k FROM tb) b USING (k)", "(SELECT * FROM ta UNION ALL SELECT * FROM td) u",
-		"ta WHERE v < (SELECT count(DISTINCT s) FROM tb)", "(SELECT * FROM tb ORDER BY s, k, v LIMIT 100000 OFFSET 1) top")
+		"ta WHERE v < (SELECT count(DISTINCT s) FROM tb)", "(SELECT * FROM tb ORDER BY s, k, v, n LIMIT 100000 OFFSET 1) top")
 	call := oneOf(r, "min(s)", "sum(n)::text", "length(string_agg(s, ','))::text", "array_agg(s ORDER BY s)::text", "array_agg(DISTINCT v)::text",
 		"count(DISTINCT s)::text", "count(DISTINCT v) || max(s)", "(cardinality(array_agg(v) FILTER (WHERE v > 1)) + count(*))::text")
 	rows := oneOf(r,

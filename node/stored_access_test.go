@@ -36,6 +36,7 @@ func TestScheduledRefreshHasLimitsOfOwner(t *testing.T) {
 		awaitAnswer(t, f.admin, "SELECT error LIKE '%"+want+"%' FROM system.materialized_views WHERE view_name = '"+view+"'", "t")
 	}
 	check("large", "memory_limit = '8MB'", "length(repeat('x', 30 * n))", "memory_limit")
+	check("folded", "memory_limit = '8MB'", "length(repeat('x', 30000000))", "memory_limit")
 	check("slow", "statement_timeout = '50ms'", "pg_sleep(n / 100000) IS NULL", "statement timeout")
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/alluviumdb/alluvium/broker/settings"
 	"github.com/alluviumdb/alluvium/broker/stmt"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -19,7 +20,11 @@ const minPlanningBytes = 16 << 20
 
 // planningLimit returns the bytes that planning may use, or 0 for no limit.
 func (s *Session) planningLimit() int64 {
-	if limit := s.MemoryLimit(); limit > 0 {
+	limit := s.MemoryLimit()
+	if q := s.running.Load(); q != nil && q.Execution != nil {
+		limit = settings.Stricter(limit, q.Execution.OwnerLimits.Memory)
+	}
+	if limit > 0 {
 		return max(limit, minPlanningBytes)
 	}
 	return 0

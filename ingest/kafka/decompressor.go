@@ -82,7 +82,7 @@ func (d limitedDecompressor) decompress(src []byte, codec kgo.CompressionCodecTy
 
 // claimedRecords returns the record count in the header of the batch whose compressed records are src. The client
 // offers no access to that header. But src is a part of its response buffer, and in KIP-98 the count comes right
-// before the records. A message set of an old broker has the length of src there, which serves as an estimate.
+// before the records. A message set from before Kafka 0.11 has the length of src there, which overestimates its count.
 func claimedRecords(src []byte) int64 {
 	if len(src) == 0 {
 		return 0

@@ -61,12 +61,16 @@ func NormalizePeriods(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 		}
 		to = rows.Cols[at]
 	}
-	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
-		return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: end %s is not after start %s", catalog.BaseName(t.Name),
-			textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).
-			WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
+	row := firstEmpty(from.Flatten(), to.Flatten())
+	if row < 0 {
+		return nil
 	}
-	return nil
+	if x.Forward {
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: valid time cannot start at infinity", catalog.BaseName(t.Name))
+	}
+	return sqlerr.New(sqlerr.InvalidPeriod, "invalid period in a row of table %q: end %s is not after start %s", catalog.BaseName(t.Name),
+		textio.FormatValue(ctx, to.Value(row)), textio.FormatValue(ctx, from.Value(row))).
+		WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 }
 
 // withSplitChecks calls apply, which adds the rows of w to the transaction. In a temporal table, a

@@ -86,15 +86,16 @@ func TestLargeWritesWaitForBacklog(t *testing.T) {
 			}
 		}
 		const s, large = time.Second, "INSERT INTO t SELECT repeat(md5(i::text), 32) FROM generate_series(1, 500) i"
+		f("CREATE TABLE empty (s text)", 0, s, "")
 		f(large, 0, s, "") // a single commit is not a backlog
 		time.Sleep(s)
 		f(large, 10*s, 11*s, "")
+		f("BEGIN; "+large+"; TABLE empty; "+large+"; COMMIT", 10*s, 11*s, "") // once for both blocks
 		f("SET statement_timeout = '2s'", 0, s, "")
 		f(large, 2*s, 3*s, sqlerr.QueryCanceled)
 		f("INSERT INTO t VALUES ('small')", 0, s, "")
-		f("CREATE TABLE u (s text)", 0, s, "")
-		f(strings.Replace(large, "INTO t", "INTO u", 1), 0, s, "")
-		resume(1001)
+		f(strings.Replace(large, "INTO t", "INTO empty", 1), 0, s, "")
+		resume(2001)
 		time.Sleep(s)
 		f(large, 0, s, "")
 	})

@@ -229,7 +229,7 @@ func (s *Server) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 // Cancel cancels the running fragments of a query and reports whether there were any.
 func (s *Server) Cancel(queryID string) bool { return s.fragments.Cancel(queryID) }
 
-// Progress reports how current this server's stream partitions and cluster state are, and which queries are
+// Progress reports how current this server's partitions and cluster state are, and which queries are
 // computing. It never fails.
 func (s *Server) Progress(context.Context) (*pb.ProgressResponse, error) {
 	res := &pb.ProgressResponse{HasLeader: s.hasLeader.Load(), AppliedIndex: s.env.View.State().Index}

@@ -5,10 +5,10 @@ import (
 )
 
 // Serving returns the instances to query for seg: the replicas that currently serve it or, if there
-// are none, all replicas to which it is assigned.
+// are none, all replicas to which it is assigned. seg may be nil.
 func Serving(seg *pb.Segment) []string {
-	if len(seg.Serving) > 0 {
+	if len(seg.GetServing()) > 0 {
 		return seg.Serving
 	}
-	return seg.Replicas
+	return seg.GetReplicas()
 }

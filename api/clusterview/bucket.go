@@ -79,16 +79,6 @@ func (b Bucket) Segment() *pb.Segment {
 	return ofBucket(b.table.writes, b.ID)
 }
 
-// QueriedReplicas returns the servers on which queries read the bucket's consuming segment. The caller must not
-// modify the result.
-func (b Bucket) QueriedReplicas() []string {
-	seg := b.Segment()
-	if len(seg.GetServing()) > 0 {
-		return seg.Serving
-	}
-	return seg.GetReplicas()
-}
-
 // Blocks iterates over the bucket's write blocks, starting at the given row sequence number.
 func (b Bucket) Blocks(from uint64) iter.Seq[*pb.WriteBlock] {
 	return func(yield func(*pb.WriteBlock) bool) {

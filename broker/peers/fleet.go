@@ -129,7 +129,7 @@ func (f *Fleet) publishRank(instance string, r routing.HealthRank) {
 	f.health.Store(routing.NewHealth(next, f.replicas))
 }
 
-// RankReplicas publishes a new Health with the replicas that have fallen behind their streams, unless
+// RankReplicas publishes a new Health with the replicas that have fallen behind, unless
 // they are unchanged. It takes ownership of the map.
 func (f *Fleet) RankReplicas(replicas routing.ReplicaRanks) {
 	f.mu.Lock()

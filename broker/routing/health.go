@@ -35,7 +35,7 @@ func (r HealthRank) String() string {
 	return [...]string{"ABSENT", "SILENT", "OVERTAKEN", "LAGGING", "STARTING", "SLOW", "LEAVING", "GOOD"}[r]
 }
 
-// Replica identifies one server's copy of a stream partition of a table.
+// Replica identifies one server's copy of a partition of a table.
 type Replica struct {
 	Instance  string
 	Partition uint32

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/clusterview"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
@@ -33,7 +34,7 @@ type progressMonitor struct {
 	asking  map[string]bool // instances with a request in flight
 	// fed holds, for each table that feeders ingest, the time as of which each stream partition is current.
 	fed map[uint32]map[uint32]time.Time
-	// backlogged holds the IDs of the tables for which Scatter.Backlogged is true.
+	// backlogged holds the result of Scatter.Backlogged by table ID.
 	backlogged map[uint32]bool
 }
 
@@ -142,26 +143,20 @@ func (r laggingReplica) overtakes(other laggingReplica) bool {
 	return r.rows > other.rows || r.rows == other.rows && r.currentAt.Sub(other.currentAt) > maxSilentStaleness
 }
 
-// laggingReplicas lists the lagging replicas of each partition. A replica with several lagging segments is as far as
-// the first of them. The caller holds m.mu.
+// laggingReplicas lists the lagging replicas of each partition. The caller holds m.mu.
 func (m *progressMonitor) laggingReplicas() map[partitionKey][]laggingReplica {
 	lagging := map[partitionKey][]laggingReplica{}
 	for instance, report := range m.reports {
-		first := map[partitionKey]*pb.PartitionProgress{}
 		for _, p := range report.Lagging {
-			if key := (partitionKey{p.TableId, p.Partition}); first[key] == nil || p.Rows < first[key].Rows {
-				first[key] = p
-			}
-		}
-		for key, p := range first {
+			key := partitionKey{p.TableId, p.Partition}
 			lagging[key] = append(lagging[key], laggingReplica{instance, p.Rows, report.currentAt(p)})
 		}
 	}
 	return lagging
 }
 
-// updateBacklogged recomputes m.backlogged. It ignores servers that do not answer, so that they neither hold up
-// writers nor pass for current. The caller holds m.mu.
+// updateBacklogged recomputes m.backlogged. It removes the write partitions without a current replica from lagging,
+// because queries have no better replica to turn to. The caller holds m.mu.
 func (m *progressMonitor) updateBacklogged(st *clusterview.State, lagging map[partitionKey][]laggingReplica) {
 	m.backlogged = map[uint32]bool{}
 	for key, replicas := range lagging {
@@ -169,14 +164,17 @@ func (m *progressMonitor) updateBacklogged(st *clusterview.State, lagging map[pa
 			continue
 		}
 		behind, current := false, false
-		for _, instance := range st.Tables[key.table].Bucket(schema.BucketOfPartition(key.partition)).QueriedReplicas() {
-			if time.Since(m.reports[instance].asked) <= progressTimeout {
-				lags := slices.ContainsFunc(replicas, func(r laggingReplica) bool { return r.instance == instance })
-				behind, current = behind || lags, current || !lags
+		for _, id := range clusterstate.Serving(st.Tables[key.table].Bucket(schema.BucketOfPartition(key.partition)).Segment()) {
+			// A silent server must not hold up writers, and a starting one may have no consumer that could report a lag.
+			if time.Since(m.reports[id].asked) > progressTimeout || st.Instances[id].GetStarting() {
+				continue
 			}
+			lags := slices.ContainsFunc(replicas, func(r laggingReplica) bool { return r.instance == id })
+			behind, current = behind || lags, current || !lags
 		}
-		if behind && !current {
-			m.backlogged[key.table] = true
+		if !current {
+			m.backlogged[key.table] = m.backlogged[key.table] || behind
+			delete(lagging, key)
 		}
 	}
 }

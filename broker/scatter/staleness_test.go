@@ -78,32 +78,43 @@ func TestStaleResults(t *testing.T) {
 	f(0, 3*s, 2*s, "", "max_staleness is 2s, but "+unreachable)
 }
 
-// A table is backlogged only if no server that answers has a current replica of the bucket.
-func TestBacklogged(t *testing.T) {
+// Queries leave a replica that lags behind its commits if another one is current. Otherwise the table is backlogged.
+func TestLaggingWritePartition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newRig(t, "a", "b")
-		g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{{Entity: &pb.Change_Segment{Segment: &pb.Segment{
+		change := func(c *pb.Change) {
+			g.feed.events <- &pb.WatchEvent{Index: g.index.Add(1), Changes: []*pb.Change{c}}
+			synctest.Wait()
+		}
+		change(&pb.Change{Entity: &pb.Change_Segment{Segment: &pb.Segment{
 			TableId: 1, Name: "s", Partition: schema.WritePartition, Status: pb.SegmentStatus_SEGMENT_CONSUMING, Replicas: []string{"a", "b"},
-		}}}}}
-		synctest.Wait()
-		f := func(server string, lagging []*pb.PartitionProgress, want bool) {
-			t.Helper()
-			m := &g.sc.progress
+		}}})
+		m := &g.sc.progress
+		report := func(server string, lagging ...*pb.PartitionProgress) {
 			m.beginRequest(server)
 			m.endRequest(server, progressReport{&pb.ProgressResponse{Lagging: lagging}, time.Now()}, nil)
-			if m.update(g.sc.view.State()); g.sc.Backlogged(1) != want {
-				t.Errorf("after a report from %s: got %t, want %t", server, !want, want)
+		}
+		check := func(what string, wantAvoided int, wantBacklogged bool) {
+			t.Helper()
+			if avoided := len(m.update(g.sc.view.State())[1]); avoided != wantAvoided || g.sc.Backlogged(1) != wantBacklogged {
+				t.Errorf("%s: queries avoid %d replicas, and Backlogged is %t", what, avoided, g.sc.Backlogged(1))
 			}
 		}
-		writes := []*pb.PartitionProgress{{TableId: 1, Partition: schema.WritePartition}}
-		f("a", nil, false)
-		f("b", writes, false)
-		f("a", writes, true)
-		f("a", []*pb.PartitionProgress{{TableId: 1, Partition: 0}}, false) // a stream's lag does not count
+		writes := &pb.PartitionProgress{TableId: 1, Partition: schema.WritePartition}
+		report("a")
+		report("b", writes)
+		check("one replica lags", 1, false)
+		report("a", writes)
+		check("both lag", 0, true)
 		time.Sleep(2 * progressTimeout)
-		f("b", writes, true) // server a no longer answers
-		time.Sleep(2 * progressTimeout)
-		f("a", nil, false)
+		check("both are silent", 0, false)
+		report("b", writes)
+		check("one lags and one is silent", 0, true)
+		report("a")
+		change(&pb.Change{Entity: &pb.Change_Instance{Instance: &pb.Instance{Id: "a", Role: pb.Role_ROLE_SERVER, Starting: true}}})
+		check("one lags and one is starting", 0, true)
+		report("b", &pb.PartitionProgress{TableId: 1, Partition: 0})
+		check("only a stream partition lags", 1, false)
 	})
 }
 

@@ -40,6 +40,9 @@ type Writer interface {
 	Insert(ctx context.Context, t *schema.Table, rows *column.Batch, claim *pb.KeyWrites) error
 	// AwaitBlocks waits until staged blocks are in the deep store. Publish does that too.
 	AwaitBlocks(ctx context.Context, blocks []*pb.WriteBlock) error
+	// AwaitBacklog delays the commit of large blocks while servers lag behind the earlier commits to their tables.
+	// It fails only if ctx ends. Insert does that too.
+	AwaitBacklog(ctx context.Context, blocks []*pb.WriteBlock) error
 	// Publish waits for the upload of the commands' blocks, and then commits the commands atomically.
 	// When it returns, this broker sees them. After an error with the code TransactionUnknown, they
 	// may or may not have committed.

@@ -121,7 +121,13 @@ func (tx *Txn) commit(ctx context.Context, s *WriteSet) error {
 	if s.empty() {
 		return nil
 	}
-	err := tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.checkAndSend(ctx, s) })
+	var err error
+	if blocks := blocksOf(s.changes); len(blocks) > 0 {
+		err = tx.Writer.AwaitBacklog(ctx, blocks)
+	}
+	if err == nil {
+		err = tx.WhenUnlocked(ctx, s.writtenTables, func() error { return tx.checkAndSend(ctx, s) })
+	}
 	if err != nil && sqlerr.Code(err) != sqlerr.TransactionUnknown {
 		s.rollbackTo(0, tx.Writer)
 		return err

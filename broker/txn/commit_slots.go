@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -35,13 +34,7 @@ func (tx *Txn) awaitTurn(ctx context.Context, s *WriteSet) (release func(), _ er
 	if slots == 0 {
 		return func() {}, nil
 	}
-	var blocks []*pb.WriteBlock
-	for i := range s.changes {
-		if b := s.changes[i].Block; b != nil {
-			blocks = append(blocks, b)
-		}
-	}
-	if err := tx.Writer.AwaitBlocks(ctx, blocks); err != nil { // a slow deep store must not occupy slots
+	if err := tx.Writer.AwaitBlocks(ctx, blocksOf(s.changes)); err != nil { // a slow deep store must not occupy slots
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, maxSlotWait,

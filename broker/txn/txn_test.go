@@ -29,6 +29,8 @@ func (w *fakeWriter) Stage(_ context.Context, _ *schema.Table, rows *column.Batc
 	return []*pb.WriteBlock{{Rows: uint64(rows.N)}}, nil
 }
 
+func (*fakeWriter) AwaitBacklog(context.Context, []*pb.WriteBlock) error { return nil }
+
 func (w *fakeWriter) Publish(_ context.Context, cmds []*pb.Command) error {
 	if w.err != nil {
 		return w.err

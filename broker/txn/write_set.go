@@ -273,14 +273,17 @@ func (s *WriteSet) rollbackTo(n int, w Writer) {
 	s.changes, s.hasDDL = shrink.Truncate(s.changes, n), s.hasDDL && n > 0
 }
 
-func releaseBlocks(changes []Change, w Writer) {
-	var blocks []*pb.WriteBlock
+func blocksOf(changes []Change) (blocks []*pb.WriteBlock) {
 	for i := range changes {
 		if b := changes[i].Block; b != nil {
 			blocks = append(blocks, b)
 		}
 	}
-	if len(blocks) > 0 && w != nil {
+	return blocks
+}
+
+func releaseBlocks(changes []Change, w Writer) {
+	if blocks := blocksOf(changes); len(blocks) > 0 && w != nil {
 		w.Release(blocks)
 	}
 }

@@ -6,35 +6,32 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/alluviumdb/alluvium/broker/txn"
-	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 )
 
 const (
-	// minDelayedBytes is the size from which a write can be delayed; see txn.BatchSize. The cost of committing
-	// smaller writes limits their rate.
+	// minDelayedBytes is the encoded size from which a commit's rows for one table can delay it. The cost of smaller
+	// commits limits their rate.
 	minDelayedBytes = 64 << 10
-	// maxDelay limits the wait of each block, because writes must not depend on the servers' health.
+	// maxDelay limits the wait of a commit, because writes must not depend on the servers' health.
 	maxDelay = 10 * time.Second
-	// backlogPoll is how often a delayed write checks its table.
+	// backlogPoll is how often a delayed commit checks its tables.
 	backlogPoll = 50 * time.Millisecond
 )
 
-// Backpressure delays large writes to a table whose servers have fallen behind its commits. A query waits until a
-// server has appended all committed rows, so without it a fast writer would delay queries more and more.
+// Backpressure delays large commits to a table whose servers have fallen behind the earlier ones. A query waits until a
+// server has appended all committed rows, so without it a fast writer would delay queries more and more. All waiting
+// commits proceed together, so the backlog still grows with the number of writers.
 //
-// Writes wait before they are staged, where they hold no commit slots. Transactions that have
-// already staged their rows commit at once, so the backlog can reach about two commits for each writer.
-//
-// It is safe for concurrent use. A nil *Backpressure delays nothing.
+// It is safe for concurrent use.
 type Backpressure struct {
 	backlogged func(table uint32) bool
 	delayed    prometheus.Counter
 }
 
-// NewBackpressure returns a Backpressure that delays writes while backlogged returns true for their table's ID.
-// reg may be nil.
+// NewBackpressure returns a Backpressure that delays commits while backlogged returns true for the ID of one of their
+// tables. reg may be nil.
 func NewBackpressure(backlogged func(table uint32) bool, reg prometheus.Registerer) *Backpressure {
 	b := &Backpressure{backlogged: backlogged, delayed: prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "alluvium_broker_write_delay_seconds_total",
@@ -46,16 +43,20 @@ func NewBackpressure(backlogged func(table uint32) bool, reg prometheus.Register
 	return b
 }
 
-// wait returns when rows may be staged for a table. It fails only if ctx ends.
-func (b *Backpressure) wait(ctx context.Context, table uint32, rows *column.Batch) error {
-	if b == nil || txn.BatchSize(rows) < minDelayedBytes {
-		return nil
+// AwaitBacklog implements txn.Writer.
+func (b *Backpressure) AwaitBacklog(ctx context.Context, blocks []*pb.WriteBlock) error {
+	added := map[uint32]uint64{}
+	for _, block := range blocks {
+		added[block.TableId] += block.Bytes
 	}
-	for start := time.Now(); b.backlogged(table) && time.Since(start) < maxDelay; {
-		if !retry.Sleep(ctx, backlogPoll) {
-			return context.Cause(ctx)
+	start := time.Now()
+	for table, bytes := range added {
+		for bytes >= minDelayedBytes && b.backlogged(table) && time.Since(start) < maxDelay {
+			if !retry.Sleep(ctx, backlogPoll) {
+				return context.Cause(ctx)
+			}
+			b.delayed.Add(backlogPoll.Seconds())
 		}
-		b.delayed.Add(backlogPoll.Seconds())
 	}
 	return nil
 }

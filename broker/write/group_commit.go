@@ -76,6 +76,9 @@ func (w *Writer) Insert(ctx context.Context, t *schema.Table, rows *column.Batch
 		if err := w.upload(ctx, p, rows); err != nil {
 			return err
 		}
+		if err := w.AwaitBacklog(ctx, p.blocks); err != nil {
+			return err
+		}
 		return w.commitParts([]*part{p})
 	}
 	return w.groups.insert(t, rows, claim, size)

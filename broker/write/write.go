@@ -74,7 +74,7 @@ type Writer struct {
 	// CommitCache caches the archived commits that are read through Log.
 	CommitCache *commitlog.Cache
 	// Backpressure must be set before the first write.
-	Backpressure *Backpressure
+	*Backpressure
 }
 
 // New returns a Writer that commits through ctl. store returns the deep store. keys is nil if the
@@ -105,9 +105,6 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Stage implements txn.Writer.
 func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch, rejected blockstore.Rejected, carry int) ([]*pb.WriteBlock, error) {
-	if err := w.Backpressure.wait(ctx, t.ID, rows); err != nil {
-		return nil, err
-	}
 	rows = withOp(t, rows)
 	var tail []byte
 	if rejected.Count > 0 {

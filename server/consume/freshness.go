@@ -47,7 +47,7 @@ func (s *Service) Staleness(table, partition uint32) time.Duration {
 const lagThreshold = 1200 * time.Millisecond
 
 // Progress returns the partitions whose consumers have fallen behind, and all stream partitions that this server
-// reads as a feeder. A partition is listed once for each of its segments that lags.
+// reads as a feeder.
 func (s *Service) Progress() (lagging, fed []*pb.PartitionProgress) {
 	st := s.env.View.State()
 	for _, c := range s.All() {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/clusterstate"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/retry"
 	"github.com/alluviumdb/alluvium/internal/safego"
@@ -118,7 +119,7 @@ func (fd *Feed) backlogged() bool {
 func (f *feeder) awaitConsumers() error {
 	f.feed.leases.refresh(f.feed.backlogged())
 	for id := range f.table.Buckets() {
-		for f.feed.leases.allBacklogged(f.state().Bucket(id).QueriedReplicas()) && retry.Sleep(f.ctx, pollInterval) {
+		for f.feed.leases.allBacklogged(clusterstate.Serving(f.state().Bucket(id).Segment())) && retry.Sleep(f.ctx, pollInterval) {
 			f.feed.leases.refresh(f.feed.backlogged())
 		}
 	}

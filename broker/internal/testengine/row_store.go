@@ -93,6 +93,9 @@ func (s *rowStore) Insert(ctx context.Context, t *schema.Table, rows *column.Bat
 // AwaitBlocks implements txn.Writer. The blocks are in memory.
 func (*rowStore) AwaitBlocks(context.Context, []*pb.WriteBlock) error { return nil }
 
+// AwaitBacklog implements txn.Writer.
+func (*rowStore) AwaitBacklog(context.Context, []*pb.WriteBlock) error { return nil }
+
 func (s *rowStore) Publish(ctx context.Context, cmds []*pb.Command) error {
 	if _, err := s.cluster.ApplyDDL(ctx, &pb.ApplyDDLRequest{Commands: cmds}); err != nil {
 		return err

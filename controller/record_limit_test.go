@@ -210,14 +210,24 @@ func TestDeleteBitmapsOfAnOwnerAreLimited(t *testing.T) {
 		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
 		register(t, n, serverInstance("s1", 1))
 		first, tab := newDeletingTable(t, n, "first", analyst), newDeletingTable(t, n, "t", analyst)
+		others := []*deletingTable{newDeletingTable(t, n, "u", analyst), newDeletingTable(t, n, "v", analyst), newDeletingTable(t, n, "w", analyst)}
 		config := strings.Replace(testTable, "{", `{"upsertConfig": {"mode": "FULL"},`, 1)
 		keyed := strings.Replace(testSchema, "{", `{"primaryKeyColumns": ["user"],`, 1)
 		upsert := &pb.Table{Name: "events", Type: "REALTIME", ConfigJson: []byte(config), Schema: clusterstate.MustParseSchema(keyed)}
 		if _, err := n.Propose(t.Context(), &pb.Command{Owner: analyst, Body: &pb.Command_CreateTable{CreateTable: &pb.CreateTable{Table: upsert}}}); err != nil {
 			t.Fatal(err)
 		}
-		_ = first.deleteUntilRejected(14) // at the table's own limit
-		expectRecordLimit(t, n, tab.deleteUntilRejected(1))
+		if _ = first.deleteUntilRejected(10); first.deletes > 13 {
+			t.Errorf("one table took %d bitmaps, which leaves its owner little room for other writes", first.deletes-1)
+		}
+		_ = tab.deleteUntilRejected(1)
+		for _, other := range others { // together, the tables reach the owner's limit
+			for range 3 {
+				_ = other.commit(&pb.TableWrites{Deletes: other.nextRows()})
+				time.Sleep(time.Second)
+			}
+		}
+		expectRecordLimit(t, n, tab.commit(&pb.TableWrites{Deletes: tab.nextRows()}))
 		// Deleted segments are kept until a server has recorded their late rows, so a rejection would keep the owner over the limit.
 		if err := n.usage.Records.CheckDeletes(n.State(), n.State().TableByName("events"), 8000); err != nil {
 			t.Errorf("late rows: %v", err)

@@ -70,7 +70,8 @@ func (l *RecordLimit) shouldSeal(st *state.State, tab *pb.Table) bool {
 // CheckDeletes returns a 507 error if tab, which may be nil, cannot get more delete bitmaps. added is the size in bytes of
 // the bitmaps that the commit adds to all tables, which could each fit in a share and together exceed the budget.
 func (l *RecordLimit) CheckDeletes(st *state.State, tab *pb.Table, added int64) error {
-	if tab == nil || l.hasRoom(st, added) {
+	// No table can exceed its part of its owner's share if all records together would fit in that part.
+	if tab == nil || st.RecordBytes()+added <= resource.FairShare(resource.FairShare(l.Bytes, 0), 0) {
 		return nil
 	}
 	err := cmp.Or(l.checkUser(st, st.TableOwner(tab), 0, true), l.checkBitmaps(st, tab, added))
@@ -97,6 +98,9 @@ func (l *RecordLimit) share(st *state.State, own int64) int64 {
 	return max(resource.FairShare(l.Bytes, others), l.Bytes/guaranteedShare)
 }
 
+// deletesShare is the divisor of a user's share that always remains for deletes.
+const deletesShare = 6
+
 // checkUser implements CheckUser for a user who adds some bytes. A user who deletes may exceed the share by a sixth, which is
 // half of what it leaves to the next user, so that an owner with too many segments can still delete rows.
 func (l *RecordLimit) checkUser(st *state.State, user string, added int64, deletes bool) error {
@@ -106,7 +110,7 @@ func (l *RecordLimit) checkUser(st *state.State, user string, added int64, delet
 	size := l.currentSizes(st).byUser[user]
 	limit := l.share(st, size)
 	if deletes {
-		limit += limit / 6
+		limit += limit / deletesShare
 	}
 	if size += added; size <= limit {
 		return nil
@@ -117,10 +121,15 @@ func (l *RecordLimit) checkUser(st *state.State, user string, added int64, delet
 }
 
 // checkBitmaps limits the delete bitmaps of a table to a share. It also applies to the tables of administrators,
-// because other users can write to them, and a commit does not name its user.
+// because other users can write to them, and a commit does not name its user. For the same reason, a table gets only a
+// part of a limited owner's share, so that its writers cannot stop the writes to that owner's other tables.
 func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, added int64) error {
 	size := st.DeleteBitmapBytes(tab.Id)
 	limit := l.share(st, size)
+	if owned, limited := l.currentSizes(st).byUser[st.TableOwner(tab)]; limited {
+		share := l.share(st, owned)
+		limit = min(limit, max(resource.FairShare(share, max(owned-size, 0)), share/deletesShare))
+	}
 	if size+added <= limit {
 		return nil
 	}

@@ -335,3 +335,37 @@ func TestArchivedCommitsOfAnAuthorAreLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestNewOwnerStaysWithinItsLimit(t *testing.T) {
+	setMemory(t, 4<<20/3) // enough for 220 blocks of one owner
+	synctest.Test(t, func(t *testing.T) {
+		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
+		register(t, n, serverInstance("s1", 1))
+		const heir = "alluvium_operator"
+		propose := func(cmd *pb.Command) error {
+			cmd.User = analyst
+			_, err := n.Propose(t.Context(), cmd)
+			time.Sleep(time.Second)
+			return err
+		}
+		giveAway := func(name string, blocks int) error {
+			t.Helper()
+			tab := newDeletingTable(t, n, name, analyst)
+			for range blocks {
+				if err := tab.commit(&pb.TableWrites{Blocks: tab.blocks(1)}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if err := propose(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name}}}); err != nil {
+				t.Fatal(err)
+			}
+			return propose(&pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: analyst}, Disown: true, Heir: heir}}})
+		}
+		if err := giveAway("first", 180); err != nil {
+			t.Fatal(err)
+		}
+		if err := giveAway("second", 50); !strings.Contains(fmt.Sprint(err), heir) {
+			t.Errorf("got %v, want the limit of %s", err, heir)
+		}
+	})
+}

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -146,7 +147,35 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 	if err != nil {
 		return err
 	}
-	return cmp.Or(mgr.checkNewSegments(before, changes), mgr.checkCatalogSize(before, after, changes), mgr.checkNewDefinitions(before, after, changes, user))
+	return cmp.Or(mgr.checkNewSegments(before, changes), mgr.checkCatalogSize(before, after, changes),
+		mgr.checkNewDefinitions(before, after, changes, user), mgr.checkNewOwners(before, after, ddl, changes))
+}
+
+// checkNewOwners rejects DDL that gives objects to a role which then exceeds its share of the definitions or of the records.
+// A user could otherwise fill the user's own share again and again.
+func (mgr *Manager) checkNewOwners(before, after *state.State, ddl []*pb.Command, changes []*pb.Change) error {
+	owners, was, is := map[string]bool{}, before.CachedOwner(), after.CachedOwner()
+	for _, cmd := range ddl {
+		owners[cmd.GetPutUser().GetHeir()] = true // the heir also gets dropped tables, which changes omit
+	}
+	for _, c := range changes {
+		if o := c.GetObject(); o != nil && !c.Deleted {
+			if id := state.OwningID(o); was(id) != "" && was(id) != is(id) {
+				owners[is(id)] = true
+			}
+		}
+	}
+	maps.DeleteFunc(owners, func(owner string, _ bool) bool { return owner == "" || !after.IsLimited(owner) })
+	if len(owners) == 0 {
+		return nil
+	}
+	sizes, records := ownedBytes(after), &status.RecordLimit{Bytes: mgr.Records.Bytes} // mgr.Records caches the sizes of before
+	for owner := range owners {
+		if err := cmp.Or(mgr.checkOwnedBytes(sizes, owner), records.CheckUser(after, owner)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // maxApplyTime limits the CPU time of a batch in the state machine, where all other writes wait for it.

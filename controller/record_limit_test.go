@@ -336,6 +336,33 @@ func TestArchivedCommitsOfAnAuthorAreLimited(t *testing.T) {
 	})
 }
 
+// The first write to a table opens its segments before it commits, and a dropped table keeps them.
+func TestEmptySegmentsOfAnOwnerAreLimited(t *testing.T) {
+	setMemory(t, 4<<20/3)
+	synctest.Test(t, func(t *testing.T) {
+		n := startSingleNode(t, func(c *Config) { c.Standalone = true })
+		register(t, n, serverInstance("s1", 1))
+		other := newDeletingTable(t, n, "other", "alluvium_operator")
+		var err error
+		for i := 0; i < 200 && err == nil; i++ {
+			create := defined("t", false)
+			create.Owner = analyst
+			if _, err := n.Propose(t.Context(), create); err != nil {
+				t.Fatal(err)
+			}
+			_, err = n.ProposePartitions(t.Context(), &pb.ProposePartitionsRequest{TableId: n.State().TableByName("t").Id, Partitions: clusterstate.WritePartitions(0, 1)})
+			if _, err := n.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}}); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Second)
+		}
+		expectRecordLimit(t, n, err)
+		if err := other.commit(&pb.TableWrites{Blocks: other.blocks(1)}); err != nil {
+			t.Errorf("another owner: %v", err)
+		}
+	})
+}
+
 func TestNewOwnerStaysWithinItsLimit(t *testing.T) {
 	setMemory(t, 4<<20/3) // enough for 220 blocks of one owner
 	synctest.Test(t, func(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Register implements api.Controller.
@@ -89,6 +90,13 @@ func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartiti
 	}
 	if err := c.offsets.PauseIfRepartitioned(ctx, r); err != nil {
 		return nil, err
+	}
+	// A table's first write opens a segment in every bucket, even if it is rolled back.
+	st := c.cluster.State()
+	if slices.ContainsFunc(r.Partitions, func(p *pb.Partition) bool { return schema.IsWritePartition(p.Id) && st.Partition(r.TableId, p.Id) == nil }) {
+		if err := c.tables.Records.CheckOwner(st, st.Table(r.TableId)); err != nil {
+			return nil, err
+		}
 	}
 	return c.cluster.Propose(ctx, &pb.Command{
 		TimeMicros: r.TimeMicros,

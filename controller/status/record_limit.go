@@ -31,7 +31,7 @@ type RecordLimit struct {
 // recordSizes holds the parts of state.State.RecordBytes that the limit covers.
 type recordSizes struct {
 	byUser map[string]int64 // the users other than administrators; never modified in place
-	total  int64            // the sum of byUser, plus the delete bitmaps of administrators' tables
+	total  int64            // the sum of byUser, each at most the largest share, plus the delete bitmaps of administrators' tables
 	all    int64            // state.State.RecordBytes at the same time
 }
 
@@ -94,7 +94,7 @@ func (l *RecordLimit) hasRoom(st *state.State, added int64) bool {
 // beyond l.Bytes, so it always allows a few.
 func (l *RecordLimit) share(st *state.State, own int64) int64 {
 	const guaranteedShare = 1024
-	others := max(l.currentSizes(st).total-own, 0)
+	others := max(l.currentSizes(st).total-min(own, resource.FairShare(l.Bytes, 0)), 0)
 	return max(resource.FairShare(l.Bytes, others), l.Bytes/guaranteedShare)
 }
 
@@ -149,7 +149,8 @@ func (l *RecordLimit) currentSizes(st *state.State) recordSizes {
 		if !st.IsLimited(user) {
 			delete(l.sizes.byUser, user)
 		} else {
-			l.sizes.total += size
+			// Seals and transfers can take a user beyond the largest share, which must not lock out the other users.
+			l.sizes.total += min(size, resource.FairShare(l.Bytes, 0))
 		}
 	}
 	for tab := range st.KeptTables() {

@@ -102,6 +102,15 @@ func (w *WriterSchema) Name() string {
 	return fmt.Sprint(w.ID)
 }
 
+// TextBytes returns the size of the schema's text, including its imports.
+func (w *WriterSchema) TextBytes() int {
+	n := len(w.Text)
+	for _, i := range w.Imports {
+		n += len(i.Text)
+	}
+	return n
+}
+
 // SchemaImport is a referenced schema and its import name.
 type SchemaImport struct{ Name, Text string }
 

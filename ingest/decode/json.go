@@ -63,8 +63,9 @@ type jsonDecoder struct {
 
 	// plain decodes records that carry no schema registry ID. It is nil if those records are JSON.
 	// readers caches a reader for each schema from the registry.
-	plain   valueReader
-	readers map[*ingest.WriterSchema]valueReader
+	plain       valueReader
+	readers     map[*ingest.WriterSchema]valueReader
+	readerBytes int // the total TextBytes of the schemas in readers
 	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution

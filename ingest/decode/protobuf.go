@@ -11,6 +11,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"text/scanner"
 	"unicode/utf8"
 
 	"github.com/bufbuild/protocompile"
@@ -33,6 +34,7 @@ type protobufRows struct {
 	// message index prefix.
 	fixed    protoreflect.MessageDescriptor
 	messages map[protoreflect.MessageDescriptor]*protoMessage
+	enums    map[protoreflect.EnumDescriptor]map[int32][]byte
 	values   []protoValue // stack of the fields of the messages being read
 	json     JSONWriter
 	copied   int // bytes that merged has copied for the current record
@@ -98,16 +100,46 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 	for _, i := range w.Imports {
 		files[i.Name] = i.Text
 	}
+	for _, text := range files {
+		if nestingDepth(text) > maxProtoNesting {
+			return nil, fmt.Errorf("the schema is nested more than %d levels deep", maxProtoNesting)
+		}
+	}
 	c := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(
 		&protocompile.SourceResolver{Accessor: protocompile.SourceAccessorFromMap(files)})}
 	out, err := c.Compile(context.Background(), name)
 	if err != nil {
 		return nil, err
 	}
-	r := &protobufRows{d: d, file: out[0], messages: map[protoreflect.MessageDescriptor]*protoMessage{}, glue: w.GlueID != ""}
+	r := &protobufRows{
+		d: d, file: out[0], glue: w.GlueID != "",
+		messages: map[protoreflect.MessageDescriptor]*protoMessage{}, enums: map[protoreflect.EnumDescriptor]map[int32][]byte{},
+	}
 	r.byName = appendMessages(nil, r.file.Messages())
 	slices.SortFunc(r.byName, func(a, b protoreflect.MessageDescriptor) int { return cmp.Compare(a.FullName(), b.FullName()) })
 	return r, nil
+}
+
+// maxProtoNesting limits the brackets of a schema. The compiler limits nested messages, but not the values of options,
+// whose depth can cost it gigabytes.
+const maxProtoNesting = 128
+
+// nestingDepth returns the greatest depth of brackets in a .proto file, whose strings and comments are like Go's.
+func nestingDepth(text string) (deepest int) {
+	var s scanner.Scanner
+	s.Init(strings.NewReader(text))
+	s.Mode = scanner.ScanIdents | scanner.ScanChars | scanner.ScanStrings | scanner.ScanComments | scanner.SkipComments
+	s.Error = func(*scanner.Scanner, string) {} // the compiler reports errors
+	for depth, token := 0, s.Scan(); token != scanner.EOF; token = s.Scan() {
+		switch token {
+		case '{', '[', '<':
+			depth++
+			deepest = max(deepest, depth)
+		case '}', ']', '>':
+			depth = max(depth-1, 0)
+		}
+	}
+	return deepest
 }
 
 // appendMessages appends messages and their nested types, including map entries.
@@ -198,13 +230,22 @@ func (r *protobufRows) fieldOf(fd protoreflect.FieldDescriptor) protoField {
 	case protoreflect.Fixed64Kind, protoreflect.Sfixed64Kind, protoreflect.DoubleKind:
 		f.wire = protowire.Fixed64Type
 	case protoreflect.EnumKind:
-		f.enum = map[int32][]byte{}
-		for values, i := fd.Enum().Values(), fd.Enum().Values().Len()-1; i >= 0; i-- {
-			// Iterate backward, so that the first name wins if several enum names share a number.
-			f.enum[int32(values.Get(i).Number())] = []byte(values.Get(i).Name())
-		}
+		f.enum = r.namesOf(fd.Enum())
 	}
 	return f
+}
+
+// namesOf returns the names of an enum's values by number. All fields of that type share the result.
+func (r *protobufRows) namesOf(enum protoreflect.EnumDescriptor) map[int32][]byte {
+	if r.enums[enum] == nil {
+		names := map[int32][]byte{}
+		for values, i := enum.Values(), enum.Values().Len()-1; i >= 0; i-- {
+			// Iterate backward, so that the first name wins if several enum names share a number.
+			names[int32(values.Get(i).Number())] = []byte(values.Get(i).Name())
+		}
+		r.enums[enum] = names
+	}
+	return r.enums[enum]
 }
 
 func (r *protobufRows) read(b []byte) (reason string) {

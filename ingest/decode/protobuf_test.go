@@ -2,6 +2,7 @@ package decode
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/structpb"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -102,6 +104,33 @@ func TestProtobufOneof(t *testing.T) {
 	n, s, b := "\x08\x07", protoBytes(2, "x"), "\x20\x01"
 	expect(t, decodeAll(d, n+s, s+n, protoBytes(3, b)+protoBytes(3, s+n), protoBytes(3, b)+n+protoBytes(3, s), n+protoBytes(5, protoBytes(3, "x")+b)),
 		"NULL,x,NULL,NULL", "7,NULL,NULL,NULL", `NULL,NULL,{"n":7,"b":true},NULL`, `NULL,NULL,{"s":"x"},NULL`, "7,NULL,NULL,true")
+}
+
+func TestCostlyRegistrySchemas(t *testing.T) {
+	d := decoderOf(t, "protobuf", Options{Format: schema.RecordFormat{Registry: true}}, schema.Field{Name: "i", Type: schema.Int32})
+	f := func(body, wantReason string) {
+		t.Helper()
+		var out ingest.Decoded
+		w := &ingest.WriterSchema{Format: formatProtobuf, Text: `syntax = "proto3"; message M { int32 i = 1; ` + body + `}`}
+		before := testutil.AllocatedBytes()
+		d.Decode([]ingest.Record{{Value: []byte("\x00\x00\x00\x00\x01\x00"), Schema: w}}, &out)
+		if got := fmt.Sprint(out.Rejected); !strings.Contains(got, wantReason) || wantReason == "" && out.Rows.N != 1 {
+			t.Errorf("got the rejections %.200s, want %q", got, wantReason)
+		}
+		if allocated := testutil.AllocatedBytes() - before; allocated > 64<<20 {
+			t.Errorf("allocated %d bytes", allocated)
+		}
+	}
+	brackets := strings.Repeat("{<[", 100)
+	f(`/* `+brackets+` */ string s = 2 [json_name = '`+brackets+`', deprecated = true]; // `+brackets+"\n", "")
+	f("option (x) = "+strings.Repeat("{a", 1000)+":1"+strings.Repeat("}", 1000)+";", "levels deep")
+	f(strings.Repeat(" ", maxSchemaBytes), "the limit is")
+	var fields, values strings.Builder
+	for i := range 2000 {
+		fmt.Fprintf(&fields, "E f%d = %d;", i, i+2)
+		fmt.Fprintf(&values, "V%d = %d;", i, i)
+	}
+	f(fields.String()+"enum E {"+values.String()+"}", "")
 }
 
 func TestProtobufExpansionIsBounded(t *testing.T) {

@@ -70,16 +70,21 @@ func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, er
 	return d, nil
 }
 
-// maxCachedReaders limits a decoder's cache of per-schema readers.
-const maxCachedReaders = 256
+const (
+	// maxCachedReaders and maxCachedSchemaBytes limit a decoder's cache of per-schema readers.
+	maxCachedReaders, maxCachedSchemaBytes = 256, 2 * maxSchemaBytes
+	// maxSchemaBytes limits a schema with its imports. Compiling takes many times the size of the text, and cannot be
+	// charged or interrupted. The limit is fixed, so that all replicas reject the same records.
+	maxSchemaBytes = 2 << 20
+)
 
 // readerOf returns the cached reader for a registry schema, compiling it if necessary.
 func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
 	if r := d.readers[w]; r != nil {
 		return r
 	}
-	if d.readers == nil || len(d.readers) == maxCachedReaders {
-		d.readers = map[*ingest.WriterSchema]valueReader{}
+	if d.readerBytes += w.TextBytes(); d.readers == nil || len(d.readers) == maxCachedReaders || d.readerBytes > maxCachedSchemaBytes {
+		d.readers, d.readerBytes = map[*ingest.WriterSchema]valueReader{}, w.TextBytes()
 	}
 	r, err := d.compile(w)
 	if err != nil {
@@ -93,11 +98,13 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	switch {
 	case w.Format == "":
 		return nil, errors.New("the schema does not exist in the registry")
-	case w.Format == formatJSON && d.changes != nil:
+	case w.Format == formatJSON && d.changes == nil:
+		return d, nil
+	case w.TextBytes() > maxSchemaBytes:
+		return nil, fmt.Errorf("the schema and its imports have %d bytes, but the limit is %d", w.TextBytes(), maxSchemaBytes)
+	case w.Format == formatJSON:
 		typ, err := parseJSONSchema(w.Text)
 		return typedEvents{d.changes, typ}, err
-	case w.Format == formatJSON:
-		return d, nil
 	case w.Format == formatAvro:
 		return d.avroRows(w)
 	case w.Format == formatProtobuf && d.changes != nil:

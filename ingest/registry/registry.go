@@ -47,6 +47,7 @@ const (
 	forgetAfter = time.Minute
 	// Limits on the caches and on responses.
 	maxSchemas, maxUnknown, maxImports, maxResponseBytes = 4096, 1 << 19, 256, 16 << 20
+	maxCachedBytes                                       = 32 << 20
 	// codeNoSchema is the registry's "schema not found" error code.
 	codeNoSchema = 40403
 )
@@ -212,7 +213,18 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	evictOldest(c.known, maxSchemas)
+	for c.knownBytes() > maxCachedBytes {
+		evictOldest(c.known, len(c.known)-1)
+	}
 	return nil
+}
+
+// knownBytes returns the size of the cached schemas. The caller holds c.mu.
+func (c *Client) knownBytes() (n int) {
+	for _, a := range c.known {
+		n += a.schema.TextBytes()
+	}
+	return n
 }
 
 // resolveCached sets schemas from the caches. It returns the IDs that must be fetched, and an error

@@ -209,6 +209,16 @@ func TestBatchWithMoreSchemasThanTheCacheHolds(t *testing.T) {
 	}
 }
 
+func TestCacheOfLargeSchemasIsLimited(t *testing.T) {
+	c, text := client(t, "http://works"), strings.Repeat("s", maxCachedBytes/8)
+	c.http.Transport = hangingHost{http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"schema":"%s"}`, text) })}
+	for id := range uint32(10) {
+		if err := c.Resolve(t.Context(), record(id, time.Now())); err != nil || len(c.known) == 0 || len(c.known) > 8 {
+			t.Fatalf("%d schemas are cached (error: %v)", len(c.known), err)
+		}
+	}
+}
+
 // A bogus record can name an ID that the registry assigns much later, when one of its nodes lags.
 func TestGracePeriodBeginsAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

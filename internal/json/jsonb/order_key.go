@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"strconv"
+	"sync"
 )
 
 // The kinds of JSON values in PostgreSQL's sort order ("jsonb Indexing" in its manual). An empty
@@ -27,7 +28,8 @@ func AppendOrderKey(dst, doc []byte) []byte {
 	}
 	// Arrays and objects sort by their element count first, so their keys start with that count.
 	// counters holds the position of the count in dst for each open array or object.
-	counters := make([]int, 0, 16)
+	stack := counterStacks.Get().(*[]int)
+	counters := (*stack)[:0]
 	for len(doc) > 0 {
 		var token []byte
 		token, doc = nextToken(doc)
@@ -62,8 +64,13 @@ func AppendOrderKey(dst, doc []byte) []byte {
 			dst = appendOrderNumber(append(dst, orderNumber), token)
 		}
 	}
+	*stack = counters
+	counterStacks.Put(stack)
 	return dst
 }
+
+// counterStacks holds scratch space for AppendOrderKey, which array functions call for each pair of elements.
+var counterStacks = sync.Pool{New: func() any { return new([]int) }}
 
 // nextToken splits a non-empty document after its first string, number, literal or punctuation byte.
 func nextToken(doc []byte) (token, rest []byte) {

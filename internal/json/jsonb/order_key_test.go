@@ -4,7 +4,20 @@ import (
 	"bytes"
 	"cmp"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
+
+func TestOrderKeyOfDeepDocumentDoesNotAllocate(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector makes a sync.Pool drop items")
+	}
+	doc := append(bytes.Repeat([]byte("["), 3000), bytes.Repeat([]byte("]"), 3000)...)
+	key := AppendOrderKey(nil, doc)
+	if n := testing.AllocsPerRun(100, func() { key = AppendOrderKey(key[:0], doc) }); n > 0 {
+		t.Errorf("%v allocations for each key", n)
+	}
+}
 
 func TestOrderKey(t *testing.T) {
 	// The values of a group are equal, and the groups ascend.

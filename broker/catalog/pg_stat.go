@@ -2,12 +2,14 @@ package catalog
 
 import (
 	"crypto/tls"
+	"net/netip"
 	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/fn/textio"
 	"github.com/alluviumdb/alluvium/security/access"
 )
 
@@ -36,13 +38,18 @@ func activityRows(c *Catalog, ctx *fn.Context, d *relationDef) (*column.Batch, e
 	for _, u := range c.roles() {
 		ids[u.Name] = u.oid
 	}
-	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "backend_start", "query_start", "state_change", "state", "query")
+	r := newRowset(d, "pid", "usesysid", "usename", "application_name", "client_addr", "client_port",
+		"backend_start", "query_start", "state_change", "state", "query")
 	for _, s := range c.visibleSessions(ctx) {
-		var began any
+		var began, addr, port any
 		if !s.Started.IsZero() {
 			began = s.Started
 		}
-		r.Add(s.PID, ids[s.User], s.User, s.App, optional(s.Client), s.Opened, began, s.Changed, s.State, shown(s.User, s.Text))
+		if client, err := netip.ParseAddrPort(s.Client); err == nil {
+			ip := client.Addr().Unmap()
+			addr, port = textio.AppendInet(nil, netip.PrefixFrom(ip, ip.BitLen())), int(client.Port())
+		}
+		r.Add(s.PID, ids[s.User], s.User, s.App, addr, port, s.Opened, began, s.Changed, s.State, shown(s.User, s.Text))
 	}
 	return r.Done(map[string]any{"datid": oidDatabase, "datname": c.src.Database(), "backend_type": "client backend"}), nil
 }

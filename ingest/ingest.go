@@ -90,7 +90,7 @@ type WriterSchema struct {
 	// Format is AVRO, PROTOBUF or JSON, or "" if the registry has no such schema.
 	Format string
 	Text   string
-	// Imports are the referenced schemas, dependencies first.
+	// Imports are the referenced schemas, dependencies first. Some may be missing if TextBytes exceeds MaxSchemaBytes.
 	Imports []SchemaImport
 }
 
@@ -101,6 +101,10 @@ func (w *WriterSchema) Name() string {
 	}
 	return fmt.Sprint(w.ID)
 }
+
+// MaxSchemaBytes limits the TextBytes of a schema that decoders compile. Compiling takes many times the size of the
+// text, and cannot be charged or interrupted. The limit is fixed, so that all replicas reject the same records.
+const MaxSchemaBytes = 2 << 20
 
 // TextBytes returns the size of the schema's text, including its imports.
 func (w *WriterSchema) TextBytes() int {

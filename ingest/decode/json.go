@@ -65,7 +65,7 @@ type jsonDecoder struct {
 	// readers caches a reader for each schema from the registry.
 	plain       valueReader
 	readers     map[*ingest.WriterSchema]valueReader
-	readerBytes int // the total TextBytes of the schemas in readers
+	readerBytes int // the total cachedBytes of the schemas in readers
 	// changes decodes Debezium change events. It is nil for other record formats.
 	changes *debezium
 	avro    schema.AvroResolution

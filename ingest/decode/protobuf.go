@@ -101,8 +101,8 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 		files[i.Name] = i.Text
 	}
 	for _, text := range files {
-		if nestingDepth(text) > maxProtoNesting {
-			return nil, fmt.Errorf("the schema is nested more than %d levels deep", maxProtoNesting)
+		if err := checkProtoLimits(text); err != nil {
+			return nil, err
 		}
 	}
 	c := protocompile.Compiler{MaxParallelism: 1, Resolver: protocompile.WithStandardImports(
@@ -120,26 +120,48 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 	return r, nil
 }
 
-// maxProtoNesting limits the brackets of a schema. The compiler limits nested messages, but not the values of options,
-// whose depth can cost it gigabytes.
-const maxProtoNesting = 128
+// The compiler has no limits on these, and a small schema can make it take gigabytes.
+const (
+	maxProtoNesting   = 128     // depth of brackets, which includes the values of options
+	maxProtoNameBytes = 1 << 10 // of a dotted name, whose parts can also be levels of an option
+	// maxProtoFullNameBytes limits the total size of all full names, each of which repeats the names around it.
+	maxProtoFullNameBytes = 64 << 20
+)
 
-// nestingDepth returns the greatest depth of brackets in a .proto file, whose strings and comments are like Go's.
-func nestingDepth(text string) (deepest int) {
+// checkProtoLimits checks the text of a .proto file, whose strings and comments are like Go's.
+func checkProtoLimits(text string) error {
 	var s scanner.Scanner
 	s.Init(strings.NewReader(text))
 	s.Mode = scanner.ScanIdents | scanner.ScanChars | scanner.ScanStrings | scanner.ScanComments | scanner.SkipComments
 	s.Error = func(*scanner.Scanner, string) {} // the compiler reports errors
-	for depth, token := 0, s.Scan(); token != scanner.EOF; token = s.Scan() {
+	// name is the size of the identifiers and dots since the last separator, so it can include a keyword or a type.
+	var depth, name, longestName, enclosedNames int
+	for token := s.Scan(); token != scanner.EOF; token = s.Scan() {
 		switch token {
+		case scanner.Ident, '.':
+			name += len(s.TokenText())
+			longestName = max(longestName, name)
 		case '{', '[', '<':
 			depth++
-			deepest = max(deepest, depth)
 		case '}', ']', '>':
 			depth = max(depth-1, 0)
 		}
+		if strings.ContainsRune(";{}[],=:", token) {
+			name = 0
+		}
+		if token == ';' || token == '{' {
+			enclosedNames += depth + 1 // the package is the outermost name
+		}
+		switch {
+		case depth > maxProtoNesting:
+			return fmt.Errorf("the schema is nested more than %d levels deep", maxProtoNesting)
+		case longestName > maxProtoNameBytes:
+			return fmt.Errorf("the schema has a name of more than %d bytes", maxProtoNameBytes)
+		case enclosedNames*longestName > maxProtoFullNameBytes:
+			return errors.New("the schema has too many declarations for the length of its names")
+		}
 	}
-	return deepest
+	return nil
 }
 
 // appendMessages appends messages and their nested types, including map entries.

@@ -124,7 +124,10 @@ func TestCostlyRegistrySchemas(t *testing.T) {
 	brackets := strings.Repeat("{<[", 100)
 	f(`/* `+brackets+` */ string s = 2 [json_name = '`+brackets+`', deprecated = true]; // `+brackets+"\n", "")
 	f("option (x) = "+strings.Repeat("{a", 1000)+":1"+strings.Repeat("}", 1000)+";", "levels deep")
-	f(strings.Repeat(" ", maxSchemaBytes), "the limit is")
+	f(strings.Repeat(" ", ingest.MaxSchemaBytes), "the limit is")
+	f("message "+strings.Repeat("N", 2000)+" {}", "a name of more")
+	f("option (x)"+strings.Repeat(" . r", 1000)+" = 1;", "a name of more")
+	f(strings.Repeat("message "+strings.Repeat("N", 1000)+" {", 20)+strings.Repeat("int32 f = 1;", 5000), "too many declarations")
 	var fields, values strings.Builder
 	for i := range 2000 {
 		fmt.Fprintf(&fields, "E f%d = %d;", i, i+2)
@@ -135,7 +138,7 @@ func TestCostlyRegistrySchemas(t *testing.T) {
 
 func TestProtobufExpansionIsBounded(t *testing.T) {
 	testutil.Slow(t)
-	text := `syntax = "proto3"; message R { R r = 1; int32 n = 2; repeated E e = 3; } enum E { ` + strings.Repeat("X", 1<<16) + ` = 0; }`
+	text := `syntax = "proto3"; message R { R r = 1; int32 n = 2; repeated E e = 3; } enum E { ` + strings.Repeat("X", 1000) + ` = 0; }`
 	d := decoderOf(t, "protobuf", Options{Format: schema.RecordFormat{Schema: text}}, schema.Field{Name: "r", Type: schema.JSON})
 	pieces := protoBytes(9, strings.Repeat("x", 1<<20))
 	for range 70 {
@@ -144,7 +147,7 @@ func TestProtobufExpansionIsBounded(t *testing.T) {
 	for want, record := range map[string]string{
 		"merging":           pieces,
 		"fields":            strings.Repeat("\x10\x01", 1<<21+1),
-		"converted to JSON": protoBytes(1, protoBytes(3, strings.Repeat("\x00", 2100))),
+		"converted to JSON": protoBytes(1, protoBytes(3, strings.Repeat("\x00", 140_000))),
 	} {
 		if out := decodeAll(d, record); len(out.Rejected) != 1 || !strings.Contains(out.Rejected[0].Reason, want) {
 			t.Errorf("got %v, want a rejection with %q", out.Rejected, want)

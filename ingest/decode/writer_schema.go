@@ -70,21 +70,28 @@ func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, er
 	return d, nil
 }
 
-const (
-	// maxCachedReaders and maxCachedSchemaBytes limit a decoder's cache of per-schema readers.
-	maxCachedReaders, maxCachedSchemaBytes = 256, 2 * maxSchemaBytes
-	// maxSchemaBytes limits a schema with its imports. Compiling takes many times the size of the text, and cannot be
-	// charged or interrupted. The limit is fixed, so that all replicas reject the same records.
-	maxSchemaBytes = 2 << 20
-)
+// These constants limit a decoder's cache of per-schema readers.
+const maxCachedReaders, maxCachedSchemaBytes = 256, 4 * ingest.MaxSchemaBytes
+
+// cachedBytes returns what a schema counts toward maxCachedSchemaBytes. A schema that is too large is not compiled, and
+// must not displace all others.
+func cachedBytes(w *ingest.WriterSchema) int { return min(w.TextBytes(), ingest.MaxSchemaBytes) }
 
 // readerOf returns the cached reader for a registry schema, compiling it if necessary.
 func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
 	if r := d.readers[w]; r != nil {
 		return r
 	}
-	if d.readerBytes += w.TextBytes(); d.readers == nil || len(d.readers) == maxCachedReaders || d.readerBytes > maxCachedSchemaBytes {
-		d.readers, d.readerBytes = map[*ingest.WriterSchema]valueReader{}, w.TextBytes()
+	if d.readers == nil {
+		d.readers = map[*ingest.WriterSchema]valueReader{}
+	}
+	d.readerBytes += cachedBytes(w)
+	for old := range d.readers { // evicts at random, so that a cycle of slightly too many schemas still has hits
+		if len(d.readers) < maxCachedReaders && d.readerBytes <= maxCachedSchemaBytes {
+			break
+		}
+		d.readerBytes -= cachedBytes(old)
+		delete(d.readers, old)
 	}
 	r, err := d.compile(w)
 	if err != nil {
@@ -100,8 +107,8 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 		return nil, errors.New("the schema does not exist in the registry")
 	case w.Format == formatJSON && d.changes == nil:
 		return d, nil
-	case w.TextBytes() > maxSchemaBytes:
-		return nil, fmt.Errorf("the schema and its imports have %d bytes, but the limit is %d", w.TextBytes(), maxSchemaBytes)
+	case w.TextBytes() > ingest.MaxSchemaBytes:
+		return nil, fmt.Errorf("the schema and its imports are too large: the limit is %d bytes", ingest.MaxSchemaBytes)
 	case w.Format == formatJSON:
 		typ, err := parseJSONSchema(w.Text)
 		return typedEvents{d.changes, typ}, err

@@ -348,7 +348,7 @@ func (c *Client) fetch(ctx context.Context, key schemaID) (*ingest.WriterSchema,
 // imports adds doc's transitive references to s, dependencies first.
 func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc document, seen map[string]bool) error {
 	for _, ref := range doc.References {
-		if seen[ref.Name] {
+		if seen[ref.Name] || s.TextBytes() > ingest.MaxSchemaBytes {
 			continue
 		}
 		if seen[ref.Name] = true; len(seen) > maxImports {

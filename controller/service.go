@@ -91,9 +91,13 @@ func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartiti
 	if err := c.offsets.PauseIfRepartitioned(ctx, r); err != nil {
 		return nil, err
 	}
-	// A table's first write opens a segment in every bucket, even if it is rolled back.
+	// A table's first write opens a segment in every bucket, even if it is rolled back. Servers open the segments of
+	// streams, which are paused instead.
 	st := c.cluster.State()
-	if slices.ContainsFunc(r.Partitions, func(p *pb.Partition) bool { return schema.IsWritePartition(p.Id) && st.Partition(r.TableId, p.Id) == nil }) {
+	opensWrites := func(p *pb.Partition) bool {
+		return schema.IsWritePartition(p.Id) && st.Partition(r.TableId, p.Id) == nil
+	}
+	if r.InstanceId == "" && slices.ContainsFunc(r.Partitions, opensWrites) {
 		if err := c.tables.Records.CheckOwner(st, st.Table(r.TableId)); err != nil {
 			return nil, err
 		}

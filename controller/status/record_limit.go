@@ -98,7 +98,7 @@ func (l *RecordLimit) share(st *state.State, own int64) int64 {
 	return max(resource.FairShare(l.Bytes, others), l.Bytes/guaranteedShare)
 }
 
-// deletesShare is the divisor of a user's share that always remains for deletes.
+// deletesShare is the divisor of a user's share that deletes may use even if other records have filled that share.
 const deletesShare = 6
 
 // checkUser implements CheckUser for a user who adds some bytes. A user who deletes may exceed the share by a sixth, which is
@@ -122,7 +122,8 @@ func (l *RecordLimit) checkUser(st *state.State, user string, added int64, delet
 
 // checkBitmaps limits the delete bitmaps of a table to a share. It also applies to the tables of administrators,
 // because other users can write to them, and a commit does not name its user. For the same reason, a table gets only a
-// part of a limited owner's share, so that its writers cannot stop the writes to that owner's other tables.
+// part of a limited owner's share. Its writers then cannot stop the owner's other writes, unless the owner is close
+// to the limit anyway.
 func (l *RecordLimit) checkBitmaps(st *state.State, tab *pb.Table, added int64) error {
 	size := st.DeleteBitmapBytes(tab.Id)
 	limit := l.share(st, size)

@@ -151,7 +151,7 @@ func (mgr *Manager) checkCommit(ctx context.Context, cmd *pb.Command, user strin
 		mgr.checkNewDefinitions(before, after, changes, user), mgr.checkNewOwners(before, after, ddl, changes))
 }
 
-// checkNewOwners rejects DDL that gives objects to a role which then exceeds its share of the definitions or of the records.
+// checkNewOwners rejects DDL that gives objects to a role and thereby takes it beyond its share of definitions or records.
 // A user could otherwise fill the user's own share again and again.
 func (mgr *Manager) checkNewOwners(before, after *state.State, ddl []*pb.Command, changes []*pb.Change) error {
 	owners, was, is := map[string]bool{}, before.CachedOwner(), after.CachedOwner()
@@ -171,7 +171,10 @@ func (mgr *Manager) checkNewOwners(before, after *state.State, ddl []*pb.Command
 	}
 	sizes, records := ownedBytes(after), &status.RecordLimit{Bytes: mgr.Records.Bytes} // mgr.Records caches the sizes of before
 	for owner := range owners {
-		if err := cmp.Or(mgr.checkOwnedBytes(sizes, owner), records.CheckUser(after, owner)); err != nil {
+		if err := mgr.checkOwnedBytes(sizes, owner); err != nil && sizes[owner] > ownedBytes(before)[owner] {
+			return err
+		}
+		if err := records.CheckUser(after, owner); err != nil && after.RecordBytesByUser()[owner] > before.RecordBytesByUser()[owner] {
 			return err
 		}
 	}

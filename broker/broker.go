@@ -171,8 +171,7 @@ func New(cfg Config) *Broker {
 	src := &source{b: b, servers: cfg.Servers, observer: observer{status: cfg.Controller.SelectedStatus,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.deepStore.open = cfg.OpenDeepStore
-	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, cfg.Logger)
-	b.writer.Backpressure = write.NewBackpressure(b.scatter.Backlogged, cfg.Registerer)
+	b.writer = write.New(b.view, cfg.Controller, b.deepStore.get, cfg.Keys, write.NewBackpressure(b.scatter.Backlogged, cfg.Registerer), cfg.Logger)
 	cfg.Memory.AddCache(commitlog.CacheBytes, b.writer.CommitCache.SetCapacity)
 	b.scatter.AwaitBlocksWith(b.writer.AwaitBlocks)
 	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})

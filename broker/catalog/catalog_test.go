@@ -213,7 +213,7 @@ func TestSystemTables(t *testing.T) {
 	f("select state, rows, online_replicas from system.segments order by 1", "CONSUMING||", "DURABLE|1000|")
 	f("select rows, bytes from system.tables where table_name = 'events'", "|")
 	f("select state, seen_at from system.instances", "UNKNOWN|")
-	f("select client_addr, client_port from pg_stat_activity where client_addr is not null", "127.0.0.1|5000")
+	f("select client_addr, client_port from pg_stat_activity where pid = 1001", "127.0.0.1|5000")
 	f("select pid, usename, state, query, query_start is null from pg_stat_activity", "1001|admin|active|select 1|f", "1002|reader|idle||t")
 	f("select rolname, rolsuper, oid from pg_roles where rolcanlogin order by 1", "admin|t|10", "reader|f|2474242284")
 	f("select pg_size_pretty(pg_total_relation_size('events'))", "125 kB")

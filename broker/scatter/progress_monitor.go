@@ -143,6 +143,10 @@ func (r laggingReplica) overtakes(other laggingReplica) bool {
 	return r.rows > other.rows || r.rows == other.rows && r.currentAt.Sub(other.currentAt) > maxSilentStaleness
 }
 
+func (r laggingReplica) isOvertaken(others []laggingReplica) bool {
+	return slices.ContainsFunc(others, func(other laggingReplica) bool { return other.overtakes(r) })
+}
+
 // laggingReplicas lists the lagging replicas of each partition. The caller holds m.mu.
 func (m *progressMonitor) laggingReplicas() map[partitionKey][]laggingReplica {
 	lagging := map[partitionKey][]laggingReplica{}
@@ -155,8 +159,8 @@ func (m *progressMonitor) laggingReplicas() map[partitionKey][]laggingReplica {
 	return lagging
 }
 
-// updateBacklogged recomputes m.backlogged. It removes the write partitions without a current replica from lagging,
-// because queries have no better replica to turn to. The caller holds m.mu.
+// updateBacklogged recomputes m.backlogged. If a write partition has no current replica, it removes the most advanced
+// ones from lagging, so that queries prefer them even to a starting server. The caller holds m.mu.
 func (m *progressMonitor) updateBacklogged(st *clusterview.State, lagging map[partitionKey][]laggingReplica) {
 	m.backlogged = map[uint32]bool{}
 	for key, replicas := range lagging {
@@ -174,7 +178,7 @@ func (m *progressMonitor) updateBacklogged(st *clusterview.State, lagging map[pa
 		}
 		if !current {
 			m.backlogged[key.table] = m.backlogged[key.table] || behind
-			delete(lagging, key)
+			lagging[key] = slices.DeleteFunc(slices.Clone(replicas), func(r laggingReplica) bool { return !r.isOvertaken(replicas) })
 		}
 	}
 }
@@ -196,7 +200,7 @@ func rankReplicas(lagging map[partitionKey][]laggingReplica) routing.ReplicaRank
 		}
 		for _, r := range replicas {
 			rank := routing.Lagging
-			if slices.ContainsFunc(replicas, func(other laggingReplica) bool { return other.overtakes(r) }) {
+			if r.isOvertaken(replicas) {
 				rank = routing.Overtaken
 			}
 			ranks[key.table][routing.Replica{Instance: r.instance, Partition: key.partition}] = rank

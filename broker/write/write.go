@@ -64,6 +64,7 @@ type Writer struct {
 	wg       sync.WaitGroup
 
 	groups groupCommitter
+	*Backpressure
 
 	mu     sync.Mutex // guards the fields below
 	blocks uint64     // counter from which the IDs of staged blocks are derived
@@ -73,16 +74,17 @@ type Writer struct {
 	inline blockstore.InlineBudget
 	// CommitCache caches the archived commits that are read through Log.
 	CommitCache *commitlog.Cache
-	// Backpressure must be set before the first write.
-	*Backpressure
 }
 
 // New returns a Writer that commits through ctl. store returns the deep store. keys is nil if the
 // cluster does not encrypt.
-func New(view *clusterview.View, ctl api.Controller, store func(context.Context) (objstore.Store, error), keys *keyring.Ring, log *slog.Logger) *Writer {
+func New(
+	view *clusterview.View, ctl api.Controller, store func(context.Context) (objstore.Store, error), keys *keyring.Ring,
+	backpressure *Backpressure, log *slog.Logger,
+) *Writer {
 	var id [9]byte
 	rand.Read(id[:]) // never fails (crypto/rand)
-	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:]), CommitCache: commitlog.NewCache()}
+	w := &Writer{view: view, ctl: ctl, log: log, id: hex.EncodeToString(id[:]), CommitCache: commitlog.NewCache(), Backpressure: backpressure}
 	w.inline.Limit = resource.Process().Inline
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.uploader = blockstore.NewUploader(w.ctx, blockstore.UploaderConfig{

@@ -363,6 +363,25 @@ func TestEmptySegmentsOfAnOwnerAreLimited(t *testing.T) {
 	})
 }
 
+func TestTruncateWaitsForBuilds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startSingleNode(t, nil)
+		register(t, n, serverInstance("s1", 1)) // which builds nothing
+		tab := newDeletingTable(t, n, "t", "")
+		var err error
+		truncations, start := 0, time.Now()
+		for ; truncations < 100 && err == nil; truncations++ {
+			err = tab.commit(&pb.TableWrites{Truncate: true, Blocks: tab.blocks(1)})
+		}
+		if !strings.Contains(fmt.Sprint(err), "earlier truncations") || truncations < 64 || time.Since(start) < 10*time.Second {
+			t.Errorf("truncation %d returned %v after %v", truncations, err, time.Since(start))
+		}
+		if err := tab.commit(&pb.TableWrites{Blocks: tab.blocks(1)}); err != nil {
+			t.Errorf("INSERT: %v", err)
+		}
+	})
+}
+
 func TestNewOwnerStaysWithinItsLimit(t *testing.T) {
 	setMemory(t, 4<<20/3) // enough for 220 blocks of one owner
 	synctest.Test(t, func(t *testing.T) {
